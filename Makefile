@@ -15,7 +15,7 @@ NATS_CLI_VERSION := v0.5.0
 CHECKS := $(addprefix check-,format rust-and-shell lint layers asyncapi dead contracts compatibility site prose)
 
 .DEFAULT_GOAL := help
-.PHONY: help compile build dev test-tools nats-cli test test-long test-without-core test-long-without-core test-faults test-growth test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit docs certs bench bench-overload bench-disk-space bench-perturbation clean \
+.PHONY: help compile build dev test-tools nats-cli test test-long test-without-core test-long-without-core test-faults test-growth test-site test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit docs certs bench bench-overload bench-disk-space bench-perturbation clean \
 	release package test-package image test-image docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 help: ## show this
@@ -68,6 +68,9 @@ test-faults: build ## real clusters under faults for SECONDS (300) each; SEED=..
 test-growth: build ## grow one machine to seven in network namespaces, under a writing client; needs root; ARGS=--kills
 	@node dist/scripts/fetch-nats-server.js
 	./scripts/test/growth.sh $(ARGS)
+
+test-site: package ## a small site's life under systemd; needs root; ARGS='--from OLD.deb' and the options of site-life.sh
+	./scripts/test/site-life.sh --to "$(PACKAGES)/$$(grep -o 'predastore_.*_amd64\.deb' $(PACKAGES)/SHA256SUMS)" $(ARGS)
 
 test-kubernetes: image ## follow docs/guide/kubernetes.md on a real kubelet, in namespaces; needs root and containerd
 	./scripts/test/test-kubernetes.sh $(ARGS)

@@ -5,14 +5,14 @@
 
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-const NETWORK = '10.33.0';
+export const NETWORK = '10.33.0';
 const BRIDGE = 'br0';
 const DISK_SIZE = '6G';
 
-const mounted: string[] = [];
+const mounted = new Set<string>();
 
 function run(line: string, ...more: string[]): void {
   const [program, ...args] = line.split(' ');
@@ -27,8 +27,22 @@ export function createNetwork(): void {
   run('mount -t tmpfs tmpfs /run/netns');
   run('ip link set lo up');
   run(`ip link add ${BRIDGE} type bridge`);
-  run(`ip address add ${NETWORK}.254/24 dev ${BRIDGE}`);
+  setNetwork(NETWORK);
   run(`ip link set ${BRIDGE} up`);
+}
+
+/** Makes the caller the router of this /24 network, such as "10.33.0", and of no other. */
+export function setNetwork(network: string): void {
+  run(`ip -4 address flush dev ${BRIDGE}`);
+  run(`ip address add ${network}.254/24 dev ${BRIDGE}`);
+}
+
+/** Gives a host its address in that network. Without a network, the host loses its address. */
+export function setAddress(number: number, network?: string): void {
+  run(`ip -n host${number} -4 address flush dev eth0`);
+  if (network === undefined) return;
+  run(`ip -n host${number} address add ${network}.${number}/24 dev eth0`);
+  run(`ip -n host${number} route add default via ${network}.254`);
 }
 
 /** Returns the address of the new host, and the words that run a command on it. */
@@ -38,9 +52,8 @@ export function createHost(number: number): { address: string; prefix: string[] 
   run(`ip netns add ${name}`);
   run(`ip link add ${name} type veth peer name eth0 netns ${name}`);
   run(`ip link set ${name} master ${BRIDGE} up`);
-  run(`ip -n ${name} address add ${address}/24 dev eth0`);
   for (const link of ['lo', 'eth0']) run(`ip -n ${name} link set ${link} up`);
-  run(`ip -n ${name} route add default via ${NETWORK}.254`);
+  setAddress(number, NETWORK);
   // Unlike `ip netns exec`, nsenter keeps the mount namespace, so the host sees disks come and go.
   return { address, prefix: ['nsenter', `--net=/run/netns/${name}`] };
 }
@@ -90,19 +103,34 @@ export function linkBytes(number: number, direction: 'sent' | 'received'): numbe
   return JSON.parse(report.toString())[0].bytes;
 }
 
-/** Mounts a new file system at `root/name`, and returns that path. */
+/** Mounts a new file system at `root/name`, and returns that path. Its image is `root/name.img`. */
 export function mountDisk(root: string, name: string): string {
   const path = join(root, name);
-  mkdirSync(path);
-  run(`truncate -s ${DISK_SIZE}`, `${path}.img`);
-  run('mkfs.ext4 -q -m 0', `${path}.img`);
-  run('mount -o loop', `${path}.img`, path);
-  mounted.push(path);
+  formatImage(`${path}.img`, DISK_SIZE);
+  mountImage(`${path}.img`, path);
   return path;
 }
 
+export function formatImage(image: string, size: string): void {
+  rmSync(image, { force: true });
+  run(`truncate -s ${size}`, image);
+  run('mkfs.ext4 -q -m 0', image);
+}
+
+export function mountImage(image: string, path: string): void {
+  mkdirSync(path, { recursive: true });
+  run('mount -o loop', image, path);
+  mounted.add(path);
+}
+
+export function unmountDisk(path: string): void {
+  run('umount', path);
+  mounted.delete(path);
+}
+
 export function unmountDisks(): void {
-  for (const path of mounted.splice(0)) run('umount --lazy', path);
+  for (const path of mounted) run('umount --lazy', path);
+  mounted.clear();
 }
 
 /** Makes every further access to the file system fail with EIO, as after the disk was pulled. */

@@ -1,0 +1,74 @@
+// The messages on which the operator acts, each with the steps that it or the manual's procedure gives.
+
+import { DeleteObjectsCommand, ListObjectsV2Command } from '@aws-sdk/client-s3';
+import type { Machine } from './machine.ts';
+import type { Site } from './site.ts';
+
+/** Its objects are the ones that the operator can spare. */
+export const SCRATCH_BUCKET = 'scratch';
+
+interface Remedy {
+  readonly asks: RegExp;
+  /** Returns what was done, or undefined if the operator finds that the remedy does not apply. */
+  follow(site: Site, match: RegExpExecArray, reporting: Machine): Promise<string | undefined>;
+}
+
+export const REMEDIES: readonly Remedy[] = [
+  {
+    asks: /delete objects/,
+    async follow({ gateways }) {
+      const { Contents = [] } = await gateways.send(new ListObjectsV2Command({ Bucket: SCRATCH_BUCKET }));
+      if (Contents.length === 0) return undefined;
+      const Objects = Contents.map(({ Key }) => ({ Key }));
+      await gateways.send(new DeleteObjectsCommand({ Bucket: SCRATCH_BUCKET, Delete: { Objects } }));
+      return `deleted ${Objects.length} objects`;
+    },
+  },
+  {
+    asks: /If the clock is wrong, correct it|has the wrong time|Check the time on node/,
+    async follow({ machines }) {
+      const wrong = machines.find(({ clock }) => clock.wrongByDays !== 0);
+      wrong?.clock.correct();
+      return wrong && `corrected the clock of machine ${wrong.plan.number}`;
+    },
+  },
+  {
+    asks: /predastore node set-addresses ID=ADDRESS/,
+    async follow({ machines }) {
+      const addresses = machines.map(({ plan, address }) => `${plan.number}=${address}`).join(',');
+      const line = `predastore node set-addresses ${addresses}; systemctl restart predastore`;
+      await Promise.all(machines.map((machine) => machine.run(line)));
+      return 'set the new addresses on each machine';
+    },
+  },
+  {
+    asks: /predastore disk replace (\d+) --node (\d+)/,
+    async follow({ machines }, [command, disk, node]) {
+      const machine = machines[Number(node) - 1];
+      machine.exchangeDisk(Number(disk));
+      await machine.run(`install -d -o predastore /mnt/disk${disk}/predastore; ${command}`);
+      return `replaced disk ${disk} of node ${node}`;
+    },
+  },
+  {
+    // The steps are those of docs/guide/recovery.md for the disk with the data directory.
+    asks: /mount a new one.*predastore recover\b/,
+    async follow({ machines }, _, machine) {
+      await machine.run('systemctl stop predastore');
+      machine.exchangeDisk(1);
+      const peer = machines.find((other) => other !== machine);
+      const disks = machine.disks.slice(1).map((disk) => `--disk /mnt/disk${disk}/predastore`);
+      const options = [...disks, ...(peer === undefined ? [] : [`--peer ${peer.address}`])].join(' ');
+      await machine.run(`install -d -o predastore -m 700 /mnt/disk1/predastore
+        predastore recover ${options} --apply; systemctl start predastore`);
+      return `recovered node ${machine.plan.number} on a new disk`;
+    },
+  },
+  {
+    asks: /predastore recovery accept/,
+    async follow(_, __, machine) {
+      await machine.run('predastore recovery status; predastore recovery accept');
+      return 'accepted the recovery';
+    },
+  },
+];

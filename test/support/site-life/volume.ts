@@ -1,0 +1,87 @@
+// Uses a bucket as Viperblock does for one volume: it writes chunks of 4 MiB once, overwrites a checkpoint that
+// names the live ones, reads small ranges, and deletes the chunks that the checkpoint no longer names.
+
+import * as s3 from '@aws-sdk/client-s3';
+import { SEED_BYTES, verifiableBytes } from '../verifiable-bytes.ts';
+import { Application, statusOf } from './application.ts';
+
+const CHUNK_BYTES = 4 * 1024 * 1024;
+const BLOCK_BYTES = 4096;
+const CHUNKS = 32;
+const WRITE_PROBABILITY = 0.05;
+const CHECKPOINT = 'checkpoints/blocks.live.bin';
+
+interface Chunk {
+  readonly key: string;
+  readonly content: Buffer;
+}
+
+export class Volume extends Application {
+  readonly bucket = 'volume';
+  protected readonly pauseMs = 200;
+  readonly #live: Chunk[] = [];
+  /** The last acknowledged checkpoint, and those whose outcome is unknown. */
+  #checkpoints: string[] = [];
+  #written = 0;
+
+  async prepare(): Promise<void> {
+    await this.gateways.send(new s3.CreateBucketCommand({ Bucket: this.bucket }));
+    for (let place = 0; place < CHUNKS; place += 1) await this.#write(place);
+  }
+
+  protected async step(): Promise<void> {
+    if (this.chance.chance(WRITE_PROBABILITY)) {
+      await this.#checkCheckpoint();
+      await this.#write(this.chance.integer(0, CHUNKS - 1));
+      await this.#collectGarbage();
+      return;
+    }
+    const bytes = BLOCK_BYTES * this.chance.pick([1, 1, 1, 16, 256]);
+    const offset = BLOCK_BYTES * this.chance.integer(0, (CHUNK_BYTES - bytes) / BLOCK_BYTES);
+    await this.#checkRange(this.chance.pick(this.#live), offset, bytes);
+  }
+
+  protected async readEverything(): Promise<void> {
+    await this.#checkCheckpoint();
+    for (const chunk of this.#live) await this.#checkRange(chunk, 0, CHUNK_BYTES);
+  }
+
+  async #write(place: number): Promise<void> {
+    const key = `chunks/chunk.${String((this.#written += 1)).padStart(8, '0')}.bin`;
+    const content = verifiableBytes(CHUNK_BYTES, this.chance.bytes(SEED_BYTES));
+    await this.gateways.send(new s3.PutObjectCommand({ Bucket: this.bucket, Key: key, Body: content }));
+    this.#live[place] = { key, content };
+    const Body = this.#live.map((chunk) => chunk.key).join('\n');
+    this.#checkpoints.push(Body);
+    await this.gateways.send(new s3.PutObjectCommand({ Bucket: this.bucket, Key: CHECKPOINT, Body }));
+    this.#checkpoints = [Body];
+  }
+
+  async #collectGarbage(): Promise<void> {
+    const listing = new s3.ListObjectsV2Command({ Bucket: this.bucket, Prefix: 'chunks/' });
+    const { Contents = [] } = await this.gateways.send(listing);
+    const stored = new Set<string>(Contents.map(({ Key }) => Key));
+    for (const { key } of this.#live) if (!stored.delete(key)) this.noteWrong(`the listing lacks ${key}`);
+    for (const Key of stored)
+      await this.gateways.send(new s3.DeleteObjectCommand({ Bucket: this.bucket, Key }));
+  }
+
+  async #checkCheckpoint(): Promise<void> {
+    const found = await this.#read(CHECKPOINT);
+    if (!this.#checkpoints.includes(found.toString())) this.noteWrong('the checkpoint is not the last one');
+  }
+
+  async #checkRange({ key, content }: Chunk, offset: number, bytes: number): Promise<void> {
+    const found = await this.#read(key, `bytes=${offset}-${offset + bytes - 1}`);
+    if (!found.equals(content.subarray(offset, offset + bytes))) this.noteWrong(`${key} has other bytes`);
+  }
+
+  async #read(Key: string, Range?: string): Promise<Buffer> {
+    try {
+      return (await this.gateways.send(new s3.GetObjectCommand({ Bucket: this.bucket, Key, Range }))).bytes;
+    } catch (error) {
+      if (statusOf(error) === 404) this.noteWrong(`${Key} is gone`);
+      throw error;
+    }
+  }
+}
