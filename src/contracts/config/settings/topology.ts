@@ -132,7 +132,7 @@ export const STORAGE = table('Storage nodes, one entry each.', {
   follow_address: choice(
     'Which address a single machine takes when it loses `host`: one in the same "subnet", "any", or "never". With "any", `[s3] host` defaults to all addresses.',
     ['subnet', 'any', 'never'],
-    { defaultText: '`"subnet"`' },
+    { defaultText: '`"never"`' },
   ),
   port: integer('Shard port: UDP with "quic", TCP with "tls".', { ...PORT, required: true }),
   weight: number('Share of the data relative to the others, 0.01 to 64.', {
