@@ -346,7 +346,8 @@ export class MetadataLog {
   /**
    * Interprets a refusal. Returns the outcome, or the expectations for the next try if there is no conflict.
    */
-  async #judge({ places, watch, attempt, guard }: Pending): Promise<CommitOutcome | readonly Place[]> {
+  async #judge(pending: Pending): Promise<CommitOutcome | readonly Place[]> {
+    const { places, watch, attempt, guard, sharesGuard } = pending;
     if (watch === undefined) return CONFLICT;
     const gapsBefore = watch.gaps;
     const [extent, ...next] = await Promise.all([
@@ -360,8 +361,9 @@ export class MetadataLog {
     if (typeof found === 'number') return { kind: 'committed', revision: found };
     if (found === 'nowhere') return isWhole(watch, gapsBefore, attempt) ? CONFLICT : places;
     // An unanswered try may have been stored and overwritten unseen. Without an expectation it would be
-    // stored twice.
-    const mayBeMissed = attempt.isUnsure && watch.gaps > 0 && watch.others >= METADATA_HISTORY;
+    // stored twice. So may a refused one in a group, whose id the stream does not check.
+    const mayBeMissed =
+      (attempt.isUnsure || sharesGuard) && watch.gaps > 0 && watch.others >= METADATA_HISTORY;
     if (mayBeMissed && places.every(({ expected }) => expected === 'any')) throw unknownOutcome();
     return next;
   }

@@ -58,7 +58,8 @@ export class SharedGuard {
       return { kind: 'stored', sequence: outcome.sequence + 1, duplicate: false };
     }
     await this.#giveUp(guard, attempt);
-    return outcome;
+    // After `full`, a commit is repeated without consulting the view, but a former leader may have said it.
+    return outcome.kind === 'full' ? { kind: 'conflict' } : outcome;
   }
 
   /** Afterwards the view has the group, or it will never be stored. */

@@ -2,7 +2,9 @@
 // each deletion keeps its own outcome when its group fails.
 
 import { afterAll, afterEach, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
+import { METADATA_HISTORY } from '../../../src/base/core/limits.ts';
 import { Guards } from '../../../src/metadata/log/guards.ts';
+import { ViewFeed } from '../../../src/metadata/log/view-feed.ts';
 import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
 import { MetadataPlanes, someBucket, someObject } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
@@ -147,6 +149,28 @@ test.each([
     addresses.map((_, at) => ({ kind: 'committed', revision: stored.sequence + 1 + at })),
   );
   expect(requests()).toEqual([KEYS + 1]);
+});
+
+test('a lone deletion that is stored spares a newer write if a former leader reports a full stream', async () => {
+  batches.mockImplementationOnce(async function (...request) {
+    await appendBatch.apply(this, request);
+    await other.objects.put(addresses[0], someObject(), 'any');
+    return { kind: 'full', reason: 'maximum bytes exceeded' };
+  });
+  expect(await commit(addresses[0])).toMatchObject({ kind: 'committed' });
+  expect(await remaining()).toHaveLength(KEYS);
+});
+
+test('a refused deletion is not repeated if the view may have skipped it', async () => {
+  const skipped = { messageId: '', own: [], others: METADATA_HISTORY, gaps: 1, end: () => undefined };
+  jest.spyOn(ViewFeed.prototype, 'watch').mockReturnValueOnce(skipped);
+  batches.mockImplementationOnce(async function (...request) {
+    await appendBatch.apply(this, request);
+    await other.objects.put(addresses[0], someObject(), 'any');
+    return { kind: 'conflict' };
+  });
+  await expect(commit(addresses[0])).rejects.toThrow('outcome of the metadata commit is unknown');
+  expect(await remaining()).toHaveLength(KEYS);
 });
 
 test('a group that was given up cannot be stored later', async () => {
