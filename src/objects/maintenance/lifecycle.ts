@@ -227,7 +227,7 @@ export class Lifecycle {
       calendar,
       pace: new Throttle(clock, deletionsPerSecondMax),
       scheduler,
-      markerDates: new MarkerDates(),
+      markerDates: new MarkerDates(clock),
       admit: () => (this.#held === '' ? gate.admit('expiry') : undefined),
       stopping,
       requestId: () => `lifecycle-${random.bytes(8).toString('hex')}`,

@@ -265,6 +265,24 @@ describe('expiration', () => {
     expect(await versionsAfter(3)).toEqual([]);
   });
 
+  test('does not age such a marker by the correction of a clock that was behind', async () => {
+    const bucket = await bucketWith([{ NoncurrentVersionExpiration: { NoncurrentDays: 5 } }], 'Enabled');
+    // The machine has no hardware clock, and starts with the time at which it went off.
+    const saved = { provenMs: clock.nowMs(), gaps: [] };
+    const stale = { nowMs: () => clock.nowMs() - 30 * DAY_MS, monotonicMs: () => clock.monotonicMs() };
+    await write(bucket, 'a');
+    clock.skip(30 * DAY_MS);
+    const ahead = { ...context, clock: new TestClock({ startMs: 400 * DAY_MS, hasRealTimers: true }) };
+    await createObjectStore(ahead).remove({ bucket, key: 'a', conditions: {}, requestId: 'r' });
+    const timeline = new Timeline(stale, saved, () => {});
+    const { lifecycle } = node({ gate: new DeletionGate(timeline) });
+    await lifecycle.pass();
+    timeline.confirm('peers', stale.nowMs() - stale.monotonicMs(), 30 * DAY_MS);
+    clock.skip(DAY_MS);
+    await lifecycle.pass();
+    expect(await listed(bucket)).toEqual(['a marker', 'a old']);
+  });
+
   test('aborts uploads that no client completes', async () => {
     const bucket = await bucketWith([
       { Filter: { Prefix: 'up/' }, AbortIncompleteMultipartUpload: { DaysAfterInitiation: 1 } },
