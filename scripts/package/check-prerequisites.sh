@@ -28,7 +28,9 @@ choose_rust() {
   if has rustup; then
     rust_command='rustup update stable && rustup default stable'
   elif grep -qs 'CODENAME=bookworm' "$os_release"; then
-    lacks 'cargo-web from the apt suite bookworm-security, which has that Rust' 'ca-certificates cargo-web rustc-web'
+    # The final minus tells apt to leave out a recommended package, which would add 680 MB of unused LLVM tools.
+    lacks 'cargo-web from the apt suite bookworm-security, which has that Rust' \
+      'ca-certificates cargo-web rustc-web rust-web-llvm-'
   elif has apt-get && ! grep -qs 'CODENAME=jammy' "$os_release"; then
     packages="$packages ca-certificates rustup"
     rust_command='rustup default stable'

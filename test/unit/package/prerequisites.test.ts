@@ -39,10 +39,10 @@ test('a complete machine passes silently', () => {
 });
 
 test.each([
-  ['bookworm', `${APT} ca-certificates cargo-web rustc-web gcc libc6-dev binutils`, BARE],
+  ['bookworm', `${APT} ca-certificates cargo-web rustc-web rust-web-llvm- gcc libc6-dev binutils`, BARE],
   [
     'bookworm',
-    'apt-get update && apt-get install ca-certificates cargo-web rustc-web',
+    'apt-get update && apt-get install ca-certificates cargo-web rustc-web rust-web-llvm-',
     { ...OLD_RUST, id: '0' },
   ],
   ['noble', `${APT} ca-certificates rustup && rustup default stable`, OLD_RUST],
