@@ -132,7 +132,7 @@ release: compile ## audit the clean commit, build every file of a release in dis
 package: ## a tarball and a .deb that install without a network, in dist/packages; ARGS=--fast compresses less
 	@./scripts/package/check-prerequisites.sh $(or $(CHECKED_TARGET),package)
 	@$(MAKE) --no-print-directory compile
-	node dist/scripts/build/build-native.js
+	node dist/scripts/build/build-native.js --required
 	node dist/scripts/package/package.js $(ARGS)
 
 test-package: $(if $(RELEASE),,package) ## install both in a bare Debian root without a network, and use them; needs root, debootstrap and systemd-container

@@ -1,8 +1,9 @@
 // Builds the native core (src/base/native/core) into dist/native, where src/base/native/addon.ts loads it.
 //
-// Usage: node dist/scripts/build/build-native.js [--beside | --all | --release | --cached]
+// Usage: node dist/scripts/build/build-native.js [--beside | --required | --all | --release | --cached]
 //   (nothing)  builds for this machine if the sources changed; without cargo, the TypeScript fallbacks run
 //   --beside   the same, in the background
+//   --required builds for this machine's package, and fails with cargo's whole message if it cannot
 //   --all      builds for Linux on x64 and arm64, with glibc and musl, for `npm pack`; needs rustup and
 //              `pip install ziglang cargo-zigbuild`
 //   --release  builds for the packages of x64 and arm64, with gcc's cross compiler and without a path of this
@@ -62,7 +63,7 @@ function withChecksum(directory: string): Buffer {
   return Buffer.concat([binary, checksumOf(binary)]);
 }
 
-/** Runs cargo, and returns its last error line if it fails. */
+/** Runs cargo, and returns what it printed if it fails. */
 function cargo(command: string, target?: string, variables: NodeJS.ProcessEnv = {}): string | undefined {
   const where = ['--manifest-path', join(SOURCES, 'Cargo.toml'), '--target-dir', join(CACHE, 'target')];
   const options = [
@@ -77,20 +78,26 @@ function cargo(command: string, target?: string, variables: NodeJS.ProcessEnv = 
     env: { ...process.env, ...variables },
   });
   if (run.error !== undefined) return 'there is no cargo';
-  return run.status === 0 ? undefined : (/^error.*/m.exec(run.stderr)?.[0] ?? 'cargo failed');
+  return run.status === 0 ? undefined : run.stderr.trim() || 'cargo failed';
 }
 
-function buildHere(): void {
+/** The first error in cargo's message, without its causes. */
+function summaryOf(failure: string): string {
+  return /^error.*/m.exec(failure)?.[0] ?? failure;
+}
+
+function buildHere(isRequired = false): void {
   const platform = platformName();
   if (madeFor(platform) !== undefined) return;
   console.log('building the native core, once for these sources …');
   const failure = platform in PLATFORMS ? cargo('build') : `it is not made for ${platform}`;
-  if (failure === undefined) place(withChecksum(join(CACHE, 'target/release')), built, `${platform}.node`);
-  console.log(
-    failure === undefined
-      ? 'the native core is built'
-      : `no native core, TypeScript does its work, slower: ${failure}`,
-  );
+  if (failure === undefined) {
+    place(withChecksum(join(CACHE, 'target/release')), built, `${platform}.node`);
+    console.log('the native core is built');
+  } else if (isRequired) {
+    console.error(`${failure}\nThe native core could not be built, and a package needs it.`);
+    process.exitCode = 1;
+  } else console.log(`no native core, TypeScript does its work, slower: ${summaryOf(failure)}`);
 }
 
 /** Until it is done, programs start with the TypeScript fallbacks. */
@@ -114,7 +121,7 @@ function buildAll(): void {
     if (failure === undefined)
       place(withChecksum(join(CACHE, 'target', target, 'release')), portable, `${platform}.node`);
     else process.exitCode = 1;
-    console.log(`${platform}: ${failure ?? 'built'}`);
+    console.log(`${platform}: ${summaryOf(failure ?? 'built')}`);
   }
 }
 
@@ -130,7 +137,9 @@ function buildForRelease(): void {
     });
     const platform = `linux-${architecture}-gnu`;
     if (failure !== undefined) {
-      console.error(`${platform}: ${failure}. It needs ${gnu}-gcc and \`rustup target add ${rust}\`.`);
+      console.error(
+        `${platform}: ${summaryOf(failure)}. It needs ${gnu}-gcc and \`rustup target add ${rust}\`.`,
+      );
       process.exitCode = 1;
       return;
     }
@@ -143,7 +152,7 @@ const [mode] = process.argv.slice(2);
 if (mode === '--all') buildAll();
 else if (mode === '--release') buildForRelease();
 else if (mode === '--beside') buildBeside();
-else if (mode !== '--cached') buildHere();
+else if (mode !== '--cached') buildHere(mode === '--required');
 // A binary that was built from other sources must not be loaded.
 for (const platform of Object.keys(PLATFORMS)) {
   const name = `${platform}.node`;

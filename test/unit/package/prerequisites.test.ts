@@ -3,7 +3,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
 import { write } from '../../../scripts/package/tools.ts';
 
@@ -63,4 +63,18 @@ test.each(['package', 'image'])('make %s checks before it runs npm', (target) =>
   expect({ status, stdout }).toEqual({ status: 2, stdout: '' });
   expect(stderr).toContain(`make ${target} needs:`);
   expect(stderr.includes(' docker.io')).toBe(target === 'image');
+});
+
+test('make package stops with the whole message of a cargo that fails', () => {
+  const plan = execFileSync('make', ['--dry-run', 'package'], { encoding: 'utf8' });
+  const [, script = '', ...args] = /^node \S+build-native.*/m.exec(plan)?.[0].split(' ') ?? [];
+  const cwd = mkdtempSync(join(directory, 'clone-'));
+  const message = 'error: failed to get bytes\n\nCaused by:\n  the certificate is unknown\n';
+  write(join(cwd, 'src/base/native/core/Cargo.toml'), '');
+  write(join(cwd, 'cargo'), `#!/bin/sh\nprintf '${message}' >&2\nexit 101\n`, 0o755);
+  const options = { cwd, env: { PATH: cwd }, encoding: 'utf8' } as const;
+  const { status, stdout, stderr } = spawnSync(process.execPath, [resolve(script), ...args], options);
+  expect(status).toBe(1);
+  expect(stderr).toContain(message);
+  expect(stdout).not.toContain('TypeScript');
 });
