@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../.."
 # shellcheck disable=SC2016
 archived='$Format:%H$'
 commit=${PREDASTORE_COMMIT:-}
-if [ -z "$commit" ] && [ -e .git ] && head=$(git rev-parse --verify --quiet HEAD); then
+if [ -z "$commit" ] && [ -e .git ] && command -v git >/dev/null && head=$(git rev-parse --verify --quiet HEAD); then
   commit=$(printf %.7s "$head")
   git --no-optional-locks diff --quiet HEAD || commit=$commit-dirty
 fi

@@ -32,3 +32,10 @@ test('the commit is read from git, an archive or a variable, and never from an e
   appendFileSync(join(root, '.gitattributes'), '\n');
   expect(recordedIn(root)).toBe(`${commit}-dirty`);
 });
+
+test('a clone on a machine without git builds silently, with an unknown commit', () => {
+  const tree = join(root, 'without-git');
+  cpSync(SCRIPT, join(tree, SCRIPT));
+  run(tree, 'mkdir -p .git bin dist/src; ln -s "$(command -v dirname)" bin/');
+  expect(run(tree, `PATH=$PWD/bin ${SCRIPT} 2>&1; cat dist/src/commit.txt`)).toBe('');
+});
