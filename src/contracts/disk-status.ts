@@ -9,6 +9,10 @@ const bytes = (about: string) => integer(Number.MAX_SAFE_INTEGER, about);
 export const HOLD_REMEDY =
   'To restore that data, stop every node, run "predastore recover --apply" on each, and start them. Or give it up with "predastore tasks start orphans --accept"';
 
+/** `disk replace` cannot help there, because the node has lost its metadata too. It has no full stop. */
+export const NEW_DATA_DISK_REMEDY =
+  'mount a new one in its place, and run `predastore recover` (docs/guide/recovery.md)';
+
 export const diskStatus = object({
   disk: integer([1, 65_535], 'Id of the disk within its node.'),
   path: text(4096, 'Its directory.'),

@@ -79,7 +79,11 @@ export class MachineChecks {
       ...paths.map((path) => this.#onDisk('file-system', path, () => checkFileSystem(path))),
       this.#checkCertificate(settings, directory),
     ]);
-    return [...groups.flat(), ...disks.flatMap((disk) => diskProblem(disk, node.id)), ...file.checks];
+    return [
+      ...groups.flat(),
+      ...disks.flatMap((disk) => diskProblem(disk, node.id, directory)),
+      ...file.checks,
+    ];
   }
 
   async #checkCertificate(
@@ -141,11 +145,17 @@ function metadataDisk({ path, metadata }: DataDirectory): readonly CheckedDisk[]
   }
 }
 
-function diskProblem({ path, state, problem }: CheckedDisk, node: NodeId): readonly Check[] {
+function diskProblem(
+  { path, state, problem }: CheckedDisk,
+  node: NodeId,
+  { segments }: DataDirectory,
+): readonly Check[] {
   if (problem === undefined) return [];
   const detail = `The disk ${path} has a problem and was not measured: ${problem}`;
   if (state === 'metadata') return [failed('disks', `The metadata disk ${path} cannot be used.`, problem)];
   if (state === 'draining') return [warning('disks', detail, 'See `predastore disk list`.')];
+  if (path === segments)
+    return [failed('disks', detail, 'Repair the disk, or follow docs/guide/recovery.md.')];
   const remedy = `Mount or repair the disk, or replace it with \`predastore disk replace ${shellQuoted(path)} --node ${node}\` while the node runs.`;
   return [failed('disks', detail, remedy)];
 }

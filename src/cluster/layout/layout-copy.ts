@@ -11,6 +11,7 @@ import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Config } from '../../contracts/config/config.ts';
 import { clusterFields, type ClusterRecord } from '../../contracts/cluster-record.ts';
+import { NEW_DATA_DISK_REMEDY } from '../../contracts/disk-status.ts';
 import { anyFields, checked, fields, text } from '../../contracts/stored-fields.ts';
 import {
   invalidConfig,
@@ -26,8 +27,6 @@ import { PassingCondition } from '../../base/core/passing-condition.ts';
 type Place = Pick<DataDirectory, 'path'>;
 
 const COPY_FILE = 'cluster.json';
-const FAILED_DISK_REMEDY =
-  'If its disk has failed, mount a new one in its place, and run `predastore recover` (docs/guide/recovery.md)';
 const copyFields = fields({ sha256: text, record: anyFields }, {});
 
 export function layoutCopyFile({ path }: Place): string {
@@ -64,7 +63,9 @@ function recordIn(path: string): ClusterRecord | undefined {
   } catch (error) {
     const code = systemCodeOf(error);
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
-    const repair = isDeviceError(error) ? FAILED_DISK_REMEDY : 'Run `predastore recover`';
+    const repair = isDeviceError(error)
+      ? `If its disk has failed, ${NEW_DATA_DISK_REMEDY}`
+      : 'Run `predastore recover`';
     const remedy = code === 'EACCES' ? accessRemedy(path) : repair;
     throw invalidConfig(`${path} cannot be read: ${messageOf(error)}. ${remedy}.`, error);
   }

@@ -15,6 +15,7 @@
 //   5. `use` and `lookUp` do not touch the index of a stalled disk, long before that disk counts as hung.
 
 import type { DiskKind } from '../../base/core/disk-kind.ts';
+import { NEW_DATA_DISK_REMEDY } from '../../contracts/disk-status.ts';
 import {
   errorCodeOf,
   errorOf,
@@ -478,7 +479,9 @@ export class Disk {
   }
 
   #replaceRemedy(): string {
-    return `If the disk is lost, run \`predastore disk replace ${this.id} --node ${this.#parts.owner.node}\`.`;
+    const replace = `run \`predastore disk replace ${this.id} --node ${this.#parts.owner.node}\`.`;
+    if (this.entry.path !== undefined) return `If the disk is lost, ${replace}`;
+    return `If the disk with the data directory is lost, stop the node, ${NEW_DATA_DISK_REMEDY}. If only the shards are lost, ${replace}`;
   }
 
   /** The only disk has no substitute, so one transient error must not stop the node for minutes. */

@@ -42,18 +42,10 @@ export const REMEDIES: readonly Remedy[] = [
     },
   },
   {
-    asks: /predastore disk replace (\d+) --node (\d+)/,
-    async follow({ machines }, [command, disk, node]) {
-      const machine = machines[Number(node) - 1];
-      machine.exchangeDisk(Number(disk));
-      await machine.run(`install -d -o predastore /mnt/disk${disk}/predastore; ${command}`);
-      return `replaced disk ${disk} of node ${node}`;
-    },
-  },
-  {
     // The steps are those of docs/guide/recovery.md for the disk with the data directory.
-    asks: /mount a new one.*predastore recover\b/,
-    async follow({ machines }, _, machine) {
+    asks: /node-(\d+)\/[^"\n]*mount a new one in its place, and run `predastore recover`/,
+    async follow({ machines }, [, node]) {
+      const machine = machines[Number(node) - 1];
       await machine.run('systemctl stop predastore');
       machine.exchangeDisk(1);
       const peer = machines.find((other) => other !== machine);
@@ -65,9 +57,18 @@ export const REMEDIES: readonly Remedy[] = [
     },
   },
   {
+    asks: /predastore disk replace (\d+) --node (\d+)/,
+    async follow({ machines }, [command, disk, node]) {
+      const machine = machines[Number(node) - 1];
+      machine.exchangeDisk(Number(disk));
+      await machine.run(`install -d -o predastore /mnt/disk${disk}/predastore; ${command}`);
+      return `replaced disk ${disk} of node ${node}`;
+    },
+  },
+  {
     asks: /predastore recovery accept/,
     async follow(_, __, machine) {
-      await machine.run('predastore recovery status; predastore recovery accept');
+      await machine.run('predastore recovery status; predastore recovery accept --yes');
       return 'accepted the recovery';
     },
   },
