@@ -6,7 +6,7 @@
 // Invariants:
 //   F1. Fragments live in slabs, which together never exceed the capacity. They are copied in and out, so no
 //       reader holds memory of the cache and the cache holds none of a reader.
-//   F2. Every copy that leaves is checked against the checksum taken when the fragment came in (I8).
+//   F2. Every copy that leaves is checked against the checksum taken when the fragment came in.
 //   F3. While few fragments are read again at a distance that the capacity could serve, the cache stores only
 //       those, and does not grow. It releases slabs that get no hits.
 
