@@ -163,9 +163,13 @@ test_deb() {
   [ -z "$(inside dpkg --verify predastore)" ] || fail 'files differ from their checksums'
   use_store
 
-  local before
+  local before drop_in=$root/etc/systemd/system/predastore.service.d/data-dir.conf
   before=$(node_pid)
+  # Release 0.5.0 wrote this for --data-dir.
+  mkdir -p "${drop_in%/*}"
+  printf '[Unit]\nRequiresMountsFor="/mnt/a-b"\n' >"$drop_in"
   inside dpkg --install /predastore.deb
+  grep -qxF 'Wants=mnt.mount mnt-a\x2db.mount' "$drop_in" || fail "the mount is still required: $(cat "$drop_in")"
   expect_no_service_change 'the upgrade'
   read_object
   [ "$(node_pid)" = "$before" ] || fail 'the upgrade restarted the node'
