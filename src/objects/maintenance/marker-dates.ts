@@ -1,9 +1,9 @@
-// Dates the delete markers that a wrong clock has dated in the future. Lifecycle rules add markers without any
-// client, and the versions behind them would otherwise keep their space until that date.
+// Dates the delete markers that a wrong clock has dated in the future. Lifecycle rules add markers without
+// any client, and the versions behind them would otherwise keep their space until that date.
 //
-// Invariant: a marker never counts as older than it is. Its age is the monotonic time since this process first
-// saw the newest such marker, so a restart or a further one only makes the rules later, and a correction of
-// the clock adds nothing.
+// Invariant: a marker never counts as older than it is. Its age is the monotonic time since this process
+// first saw the newest such marker, so a restart or a further one only makes the rules later, and a
+// correction of the clock adds nothing.
 
 import { isFutureStamp } from '../../base/core/time-stamps.ts';
 import type { Clock } from '../../base/platform/clock.ts';
