@@ -479,9 +479,9 @@ export class Disk {
   }
 
   #replaceRemedy(): string {
-    const replace = `run \`predastore disk replace ${this.id} --node ${this.#parts.owner.node}\`.`;
-    if (this.entry.path !== undefined) return `If the disk is lost, ${replace}`;
-    return `If the disk with the data directory is lost, stop the node, ${NEW_DATA_DISK_REMEDY}. If only the shards are lost, ${replace}`;
+    const remedy = `If the disk is lost, run \`predastore disk replace ${this.id} --node ${this.#parts.owner.node}\`.`;
+    if (this.entry.path !== undefined) return remedy;
+    return `${remedy} If it also holds the data directory, stop the node instead, ${NEW_DATA_DISK_REMEDY}.`;
   }
 
   /** The only disk has no substitute, so one transient error must not stop the node for minutes. */

@@ -92,8 +92,6 @@ test(
   async () => {
     await Promise.all([cluster.powerOff(1), cluster.powerOff(2)]);
     await expectCheck(2, 'CRITICAL - Unavailable: .* Node 1: The node is not running. Start it');
-    const hint = 'For the cause, run "predastore doctor" on the machines of nodes 1, 2, 3.';
-    expect((await cluster.predastore('status')).text).toContain(hint);
     const key = join(cluster.directory, 'encryption.key');
     await chmod(key, 0o644);
     const { code, text } = await cluster.predastore('doctor');

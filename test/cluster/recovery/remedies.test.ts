@@ -66,6 +66,14 @@ describe('on machines of init and join', () => {
       run('systemctl', { on: systemctlOf(first) }),
     ));
 
+  test('a node that does not answer', async () => {
+    await first.stop();
+    await followRemedy(first, 'status', 'For the cause, run', async ({ run }) => {
+      expect(await run('predastore doctor', { code: 1 })).toContain('The node is not running.');
+      await first.start();
+    });
+  });
+
   test('a check that cannot be made', async () => {
     const key = join(first.configDir, 'encryption.key');
     await rename(key, `${key}.away`);

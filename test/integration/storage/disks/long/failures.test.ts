@@ -108,11 +108,11 @@ test('a deleted `segments` starts empty, unless it was a file system of its own'
   expect(node.states).toEqual(['active']);
 });
 
-test('the remedy for the disk in the data directory begins with a recovery of the node', async () => {
+test('the remedy for the disk in the data directory names the recovery of the node', async () => {
   await fillTwo();
   node.fail(1, 'EIO');
   await node.untilStates('failed', 'active');
-  expect(node.status.disks[0]!.problem).toMatch(/data directory is lost.*predastore recover.*disk replace 1/);
+  expect(node.status.disks[0]!.problem).toMatch(/also holds the data directory.*predastore recover/);
 });
 
 test('a disk that returns errors fails, and new shards go to the other one', async () => {
