@@ -182,8 +182,12 @@ export class LocalRole {
   }
 
   async #untilServersRun(): Promise<void> {
-    const isReady = async (): Promise<boolean> =>
-      (await this.#keeper.apply({ isViewClosed: true })) && (await this.#keeper.isClusterUp());
+    const isReady = async (): Promise<boolean> => {
+      // The step to three members may begin or be cancelled during this wait. That needs no restart.
+      this.#startedSingle = this.#isSingle;
+      const isUp = (await this.#keeper.apply({ isViewClosed: true })) && (await this.#keeper.isClusterUp());
+      return isUp && this.#startedSingle === this.#isSingle;
+    };
     while (!this.#isStopping() && !(await isReady()))
       await this.#parts.runtime.clock.sleep(FORMING_LOOK_MS, this.#stopping.signal);
     await this.participant.acceptCarriedStream();
@@ -192,9 +196,8 @@ export class LocalRole {
   async #restart(components: Components): Promise<void> {
     const { clock, logger } = this.#parts.runtime;
     const beganMs = clock.monotonicMs();
-    logger.warn(
-      'the metadata moves from one NATS server to three: S3 requests wait while this node restarts',
-    );
+    const change = this.#isSingle ? 'returns to one NATS server' : 'moves from one NATS server to three';
+    logger.warn(`the metadata ${change}: S3 requests wait while this node restarts`);
     await this.participant.whileHolding(async () => {
       await components.stopForRestart();
       await this.#startComponents(components, { mayFail: false });

@@ -109,7 +109,7 @@ export class Participant implements PeerHandler {
   async leaveMetadata(): Promise<void> {
     const { metadata } = this;
     this.metadata = undefined;
-    if (this.phase !== 'stopping' || metadata === undefined || !this.#isOnSingleServer()) return;
+    if (this.phase !== 'stopping' || metadata === undefined || !this.#isLeavingSingleServer()) return;
     const { layout, runtime } = this.#parts;
     this.phase = 'stopped';
     await this.peers.until(
@@ -138,9 +138,11 @@ export class Participant implements PeerHandler {
     if (state.notes.stream === carried) await state.update({ stream: NEXT_STREAM });
   }
 
-  #isOnSingleServer(): boolean {
+  /** False after a cancelled step, when the other nodes go on serving and nothing is carried over. */
+  #isLeavingSingleServer(): boolean {
     const connection = this.#link?.connection;
-    return connection?.connected === true && connection.nats.info?.cluster === undefined;
+    const isOnSingleServer = connection?.connected === true && connection.nats.info?.cluster === undefined;
+    return isOnSingleServer && natsNodes(this.#parts.layout.config).length > 1;
   }
 
   #others(): readonly NodeId[] {

@@ -90,10 +90,14 @@ test('the first node goes back to one member when both new members die in the st
   expect(await countEvents()).toBe(1);
 
   await first.stop();
+  const earlier = await Promise.all(machines.all.map(async (machine) => (await machine.log()).length));
   await Promise.all(machines.all.map((machine) => machine.start()));
   const { Body } = await third.s3(5).send(new GetObjectCommand({ Bucket, Key: 'before' }));
   expect(await Body!.transformToString()).toBe('before');
   expect(await third.json('metadata', 'list')).toMatchObject({ members: [{ node: 1 }] });
+  // A node that restarted after "ready" would withdraw its shards, and the object may have no other.
+  for (const [index, machine] of machines.all.entries())
+    expect((await machine.log()).slice(earlier[index])).not.toContain('while this node restarts');
 });
 
 test('a NATS client gets only retryable errors in the step, and each of its writes has an event', async () => {
