@@ -43,10 +43,10 @@ export function outageProblems(facts: StatusFacts, local: readonly Problem[] = [
   return [...problems('critical', [health.summary, ...details].filter(Boolean).join(' ')), ...others];
 }
 
+/** For a cluster that is available. */
 export function statusProblems(facts: StatusFacts, nowMs: number): readonly Problem[] {
   const { nodes, health, membership } = facts;
   const { unreachable_nodes: blocked = [], storage_classes: classes = [] } = health;
-  if (health.state === 'unavailable') return outageProblems(facts);
   return [
     ...problems(
       'critical',

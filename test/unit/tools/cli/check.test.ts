@@ -7,6 +7,7 @@ import { healthOf } from '../../../../src/cluster/health/verdict.ts';
 import { printCheckResult } from '../../../../src/tools/cli/check-result.ts';
 import {
   doctorProblems,
+  outageProblems,
   replicationProblems,
   statusProblems,
   taskProblems,
@@ -26,7 +27,8 @@ function cluster(status, { node, health, webhooks } = {}) {
   Object.assign(nodes[0], { status: { ...SOUND, ...status } }, node);
   const members = nodes.map(({ id }) => ({ node: id, state: 'active', domain: '', address: '' }));
   const seen = { nodes, membership: { source: 'configuration', epoch: 1, changed: '', nodes: members } };
-  return statusProblems({ ...seen, webhooks, health: { ...healthOf(seen), ...health } }, NOW_MS);
+  const facts = { ...seen, webhooks, health: { ...healthOf(seen), ...health } };
+  return facts.health.state === 'unavailable' ? outageProblems(facts) : statusProblems(facts, NOW_MS);
 }
 
 const disk = (change, status) =>
