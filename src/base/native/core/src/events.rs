@@ -94,7 +94,7 @@ impl Channel {
         })?;
         let function = deliver.build_threadsafe_function().weak::<IS_IDLE>().build()?;
         *lock(&channel.notifier.0) = Some(Box::new(move || {
-            // It fails only while the environment ends, and then nobody listens.
+            // It fails only while the environment ends, when no listener is left.
             function.call((), ThreadsafeFunctionCallMode::NonBlocking);
         }));
         channel.threads.set(start(channel.notifier.clone()).inspect_err(|_| channel.source.stop())?);
