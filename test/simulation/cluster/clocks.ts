@@ -58,9 +58,10 @@ async function withWrongClock(drawn: Context, errorsMs: readonly number[]): Prom
   const { site, clients, chance, operator } = drawn;
   const context = chance.chance(0.6) ? await onLeader(drawn) : drawn;
   const earlyMsMax = site.hosts.length >= 3 ? 0 : DOWNTIME_MS_MAX + (errorsMs[0]! < 0 ? SET_BACK_MS_MAX : 0);
-  await clients.do(({ dated }) => {
+  await clients.do(async ({ dated }) => {
     dated.earlyMsMax = Math.max(dated.earlyMsMax, earlyMsMax);
-    return dated.add();
+    await dated.add();
+    dated.isClockWrong = true;
   });
   for (const errorMs of errorsMs) {
     await setClock(context, errorMs, errorsMs.length > 1 || chance.chance(0.5));
@@ -69,11 +70,12 @@ async function withWrongClock(drawn: Context, errorsMs: readonly number[]): Prom
   }
   // Without a majority, locks and dates follow a clock that is behind.
   if (chance.chance(0.3) && (errorsMs[0]! > 0 || site.hosts.length >= 3)) await leaveUnattended(context);
-  await clients.do(({ dated }) => dated.add({ isClockWrong: true }));
+  await clients.do(({ dated }) => dated.add());
   if (chance.chance(0.6)) await context.type('backups', 'start');
   await site.time.sleep(2_000);
   await setClock(context, 0, chance.chance(0.5));
   await clients.check();
+  await clients.do(({ dated }) => (dated.isClockWrong = false));
   await operator.settle();
   if (chance.chance(0.6)) await CLOCKS['days pass']!(context);
 }

@@ -24,6 +24,10 @@ export const PLANTED_BUGS: Readonly<Record<string, readonly SourceEdit[]>> = {
   'slow-leader-stays': [
     ['src/metadata/log/pace/metadata-pace.ts', 'isFarSlower(ownMs, syncMs)', 'isFarSlower(syncMs, ownMs)'],
   ],
+  // A delete marker that a wrong clock has dated in the future counts as very old.
+  'future-marker-is-old': [
+    ['src/objects/maintenance/marker-dates.ts', 'nowMs - Math.floor(monotonicMs - this.#newest.seenMs)', '0'],
+  ],
   ...REVERTED_FIXES,
   ...BLIND_BUGS,
   ...EARLIER_CANARIES,

@@ -46,6 +46,12 @@ async function lockedVersion(bucket: CaseBucket, lock: object, dueMs: number): P
   return { dueMs, exists, isDeletedByClient: true };
 }
 
+async function deleteMarker(bucket: CaseBucket, dueMs: number): Promise<Item> {
+  await bucket.send('DeleteObject', bucket.object);
+  const list = () => bucket.send('ListObjectVersions', { Bucket: bucket.name });
+  return { dueMs, exists: async () => (await list()).DeleteMarkers?.length === 1 };
+}
+
 export const DATED_CASES: Readonly<Record<string, (bucket: CaseBucket, days: number) => Promise<Item>>> = {
   'an object that expires by its age': (bucket, Days) =>
     objectUnder(bucket, { Expiration: { Days } }, inDays(Days)),
@@ -89,10 +95,12 @@ export const DATED_CASES: Readonly<Record<string, (bucket: CaseBucket, days: num
       rule: { Expiration, NoncurrentVersionExpiration: { NoncurrentDays } },
     });
     await bucket.put();
-    const dueMs = inDays(NoncurrentDays);
-    await bucket.send('DeleteObject', bucket.object);
-    const list = () => bucket.send('ListObjectVersions', { Bucket: bucket.name });
-    return { dueMs, exists: async () => (await list()).DeleteMarkers?.length === 1 };
+    return deleteMarker(bucket, inDays(NoncurrentDays));
+  },
+  // The period is long, so that the rules run before it ends and after a wrong clock is corrected.
+  'a delete marker that expires by its age': async (bucket) => {
+    await bucket.create({ hasLock: true, rule: { Expiration: { Days: 90 } } });
+    return deleteMarker(bucket, inDays(90));
   },
   'an open upload': async (bucket, DaysAfterInitiation) => {
     await bucket.create({ rule: { AbortIncompleteMultipartUpload: { DaysAfterInitiation } } });

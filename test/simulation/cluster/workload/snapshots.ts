@@ -141,8 +141,10 @@ export async function lockSnapshot(world: World): Promise<void> {
     };
     const answer = await world.ask('LockSnapshot', request, {
       account: snapshot.account,
-      expects: ['NoSuchSnapshot'],
+      expects: ['NoSuchSnapshot', 'InvalidArgument'],
     });
+    if (answer.refusal === 'InvalidArgument' && !world.isClockWrong)
+      world.report(answer, `the end of the lock was refused: ${answer.error?.message}`);
     judgeAbsence(world, snapshot, answer);
     return answer;
   });
