@@ -171,8 +171,9 @@ export interface RemoveRequest extends VersionLocator, Requested {
   readonly requestId: string;
 }
 
+/** All removals of one request or scan pass the same object. */
 export interface BulkOperation {
-  /** The same for all removals of one request or scan. */
+  /** Operations with the same id share their turns. */
   readonly id: string;
   /** Once it fires, the removals that still wait are rejected. */
   readonly signal?: AbortSignal;

@@ -14,7 +14,10 @@
 //   3. Deletions of the same key and version run one after the other. At most CONCURRENT_DELETIONS_MAX
 //      versions of one key run at once, because they can conflict. The others wait without a slot.
 //   4. An operation submits at most BULK_DELETIONS_MAX at once, so admission control bounds the queue.
+//   5. Once the metadata was unavailable for a deletion, those of its operation that have not begun fail with
+//      it. Each round would otherwise wait for its own timeout, for minutes in all.
 
+import { errorCodeOf } from '../../base/core/errors.ts';
 import { BULK_DELETIONS_MAX, CONCURRENT_DELETIONS_MAX } from '../../base/core/limits.ts';
 import { getOrCreate } from '../../base/core/maps.ts';
 import { AdaptiveLimit } from '../../base/platform/adaptive-limit.ts';
@@ -43,6 +46,7 @@ export class BulkDeletions {
   readonly #accounts = new KeyLocks();
   /** A key has an entry only while deletions of it run or wait. */
   readonly #keys = new Map<string, Limiter>();
+  readonly #outages = new WeakMap<BulkOperation, unknown>();
   #busySinceMs = 0;
   #endedMs = -Infinity;
   #yieldUntilMs = -Infinity;
@@ -87,8 +91,12 @@ export class BulkDeletions {
     let outcome: RemoveOutcome | undefined;
     try {
       bulk.signal?.throwIfAborted();
+      if (this.#outages.has(bulk)) throw this.#outages.get(bulk);
       outcome = await remove();
       return outcome;
+    } catch (error) {
+      if (errorCodeOf(error) === 'metadata-unavailable') this.#outages.set(bulk, error);
+      throw error;
     } finally {
       const yields = this.#checkForClients();
       if (yields) this.#limit.reset();

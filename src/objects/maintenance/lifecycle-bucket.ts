@@ -29,7 +29,7 @@ import {
   type Due,
 } from '../expiry.ts';
 import type { MultipartStore } from '../multipart-store.ts';
-import { versionName, type ObjectStore, type RemoveRequest } from '../object-store.ts';
+import { versionName, type BulkOperation, type ObjectStore, type RemoveRequest } from '../object-store.ts';
 import { dueTransition, hasTransitionTo, type AgedVersion } from '../transitions.ts';
 import type { MarkerDates } from './marker-dates.ts';
 import { BULK_DELETIONS_MAX } from '../../base/core/limits.ts';
@@ -101,6 +101,7 @@ export class BucketWalk {
   #rulesRevision: number | undefined;
   #targets: readonly string[];
   readonly #line = new Limiter(AT_ONCE, Infinity);
+  readonly #bulk: BulkOperation;
   readonly #deletions = new Limiter(BULK_DELETIONS_MAX, Infinity);
   readonly #pacing = new Limiter(1, Infinity);
   #work: Promise<unknown>[] = [];
@@ -109,6 +110,7 @@ export class BucketWalk {
 
   constructor(parts: WalkParts, bucket: BucketRecord) {
     this.#parts = parts;
+    this.#bulk = { id: 'lifecycle', signal: parts.stopping };
     this.#bucket = bucket;
     this.#rules = bucket.settings?.lifecycle?.Rules ?? [];
     this.#targets = parts.targets();
@@ -315,8 +317,7 @@ export class BucketWalk {
   ): Promise<{ readonly versionId?: string } | undefined> {
     const requestId = this.#parts.requestId();
     const expiry = { isInForce: this.#isInForce, ...what.expiry };
-    const bulk = { id: 'lifecycle', signal: this.#parts.stopping };
-    const request = { bucket: this.#bucket, conditions: {}, requestId, bulk, ...what, expiry };
+    const request = { bucket: this.#bucket, conditions: {}, requestId, bulk: this.#bulk, ...what, expiry };
     const outcome = await this.#parts.objects.remove({ ...request, caller: serviceCaller(requestId) });
     return outcome.kind === 'removed' ? outcome : undefined;
   }

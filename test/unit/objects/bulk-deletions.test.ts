@@ -2,6 +2,7 @@
 
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
+import { PredastoreError } from '../../../src/base/core/errors.ts';
 import { Throttle } from '../../../src/base/platform/throttle.ts';
 import { observeLoad } from '../../../src/cluster/background-load.ts';
 import { AWS_CALENDAR } from '../../../src/objects/expiry.ts';
@@ -166,6 +167,20 @@ test('deletions that are stopped or fail release their slots', async () => {
   expect((await ending).filter(({ status }) => status === 'rejected')).toHaveLength(50);
   const [, rounds] = await Promise.all([node.deleteKeys(keysOf('k', 16)), node.rounds()]);
   expect(sizesOf(rounds)).toEqual([16]);
+});
+
+test.each([
+  ['metadata-unavailable', 0],
+  ['metadata-corrupt', 984],
+])('after 16 keys have failed with %s, a request tries %i more', async (code, more) => {
+  const node = await startNode();
+  const deleting = node.deleteKeys(keysOf('k', 1000));
+  while (node.waiting.length < 16) await setImmediate();
+  for (const { resolve } of node.waiting.splice(0)) resolve(Promise.reject(new PredastoreError(code, code)));
+  const tried = (await node.rounds()).flat();
+  const { Deleted = [], Errors } = (await deleting).result;
+  expect([tried.length, Deleted.length, Errors.length]).toEqual([more, more, 1000 - more]);
+  expect(new Set(Errors.map(({ Code }) => Code)).size).toBe(1);
 });
 
 test('lifecycle deletions start in groups, at the configured rate', async () => {

@@ -1,4 +1,4 @@
-// Handles DeleteObject and DeleteObjects. In DeleteObjects, each key succeeds or fails independently.
+// Handles DeleteObject and DeleteObjects. In DeleteObjects, each key has its own outcome.
 
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
