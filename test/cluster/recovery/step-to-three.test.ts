@@ -81,6 +81,8 @@ test('the first node goes back to one member when both new members die in the st
   await third.join(first, '--no-start');
   await third.launch();
   await until(async () => (await first.log()).includes('single NATS server was moved aside'), 180_000);
+  // A server that has no process record yet would survive the kill.
+  for (const machine of [second, third]) await until(async () => (await machine.pids()).length === 2, 60_000);
   await Promise.all([second.kill(), third.kill()]);
   expect((await first.predastore('node', 'start-alone')).stderr).toContain('stop the node and repeat');
   await first.kill();
