@@ -58,10 +58,9 @@ async function withWrongClock(drawn: Context, errorsMs: readonly number[]): Prom
   const { site, clients, chance, operator } = drawn;
   const context = chance.chance(0.6) ? await onLeader(drawn) : drawn;
   const earlyMsMax = site.hosts.length >= 3 ? 0 : DOWNTIME_MS_MAX + (errorsMs[0]! < 0 ? SET_BACK_MS_MAX : 0);
-  await clients.do(async ({ dated }) => {
+  await clients.do(({ dated }) => {
     dated.earlyMsMax = Math.max(dated.earlyMsMax, earlyMsMax);
-    await dated.add();
-    dated.isClockWrong = true;
+    return dated.add();
   });
   for (const errorMs of errorsMs) {
     await setClock(context, errorMs, errorsMs.length > 1 || chance.chance(0.5));
@@ -70,12 +69,11 @@ async function withWrongClock(drawn: Context, errorsMs: readonly number[]): Prom
   }
   // Without a majority, locks and dates follow a clock that is behind.
   if (chance.chance(0.3) && (errorsMs[0]! > 0 || site.hosts.length >= 3)) await leaveUnattended(context);
-  await clients.do(({ dated }) => dated.add());
+  await clients.do(({ dated }) => dated.add({ isClockWrong: true }));
   if (chance.chance(0.6)) await context.type('backups', 'start');
   await site.time.sleep(2_000);
   await setClock(context, 0, chance.chance(0.5));
   await clients.check();
-  await clients.do(({ dated }) => (dated.isClockWrong = false));
   await operator.settle();
   if (chance.chance(0.6)) await CLOCKS['days pass']!(context);
 }
@@ -98,9 +96,10 @@ async function leaveUnattended({ site, clients, operator }: Context): Promise<vo
 }
 
 async function setClock(context: Context, errorMs: number, restarts: boolean): Promise<void> {
-  const { site, host, chance } = context;
+  const { site, clients, host, chance } = context;
   if (restarts && chance.chance(0.5)) cutPower(context);
   else if (restarts) await site.within(`${host.name} stops`, host.stop());
+  if (site.hosts.length < 3) await clients.do((workload) => (workload.clockAheadMs = errorMs));
   site.note(`the clock of ${host.name} is off by ${errorMs / MINUTE_MS} minutes`);
   host.machine.skewMs = errorMs;
   host.machine.boot();

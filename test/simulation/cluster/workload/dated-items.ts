@@ -26,13 +26,8 @@ export class DatedItems {
     this.#world = world;
   }
 
-  set isClockWrong(isWrong: boolean) {
-    this.#world.isClockWrong = isWrong;
-  }
-
-  /** Adds some cases. */
-  async add(): Promise<void> {
-    const { isClockWrong } = this.#world;
+  /** Adds some cases. A node with a wrong clock may refuse a date, and what it stores may expire late. */
+  async add({ isClockWrong = false } = {}): Promise<void> {
     for (const [bucket, create] of this.#draw(DATED_CASES, 0.4)) {
       const days = this.#world.chance.pick([1, 1, 4, 6, 90]);
       const item = await attempt(bucket, () => create(bucket, days), isClockWrong);

@@ -139,12 +139,13 @@ export async function lockSnapshot(world: World): Promise<void> {
       Snapshot: snapshot.reference,
       LockedUntil: new Date(Date.now() + LOCK_MS).toISOString(),
     };
+    const aheadMs = world.clockAheadMs;
     const answer = await world.ask('LockSnapshot', request, {
       account: snapshot.account,
       expects: ['NoSuchSnapshot', 'InvalidArgument'],
     });
-    if (answer.refusal === 'InvalidArgument' && !world.isClockWrong)
-      world.report(answer, `the end of the lock was refused: ${answer.error?.message}`);
+    if (answer.refusal === 'InvalidArgument' && Math.max(aheadMs, world.clockAheadMs) < LOCK_MS)
+      world.report(answer, `the lock was refused: ${answer.error?.message}`);
     judgeAbsence(world, snapshot, answer);
     return answer;
   });

@@ -97,6 +97,10 @@ export class Workload {
     return { calls: caller.calls, undecided, byOperation: caller.counts };
   }
 
+  set clockAheadMs(aheadMs: number) {
+    this.#world.clockAheadMs = aheadMs;
+  }
+
   /** Begins a round at once, and further ones less and less often. Call it just before a fault. */
   run(): void {
     this.#round(ROUND_MS);

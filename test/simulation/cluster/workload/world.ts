@@ -48,8 +48,8 @@ export class World {
   /** The bucket that most requests go to at the moment, so that they race. */
   focus: Bucket | undefined;
   allowsInternalErrors = false;
-  /** A node with a wrong clock may refuse a date, and what it stores may expire late. */
-  isClockWrong = false;
+  /** The most by which a clock is ahead that no majority outvotes. */
+  clockAheadMs = 0;
   /** The number of groups for which the last check gave up. */
   undecided = 0;
   /** It lets several runs use one cluster. */
