@@ -123,13 +123,17 @@ async function overtake(parts: HealerParts, other: View, path: string): Promise<
     await itsFeed.close();
   };
   try {
+    // A slow disk may need long for the backlog, so it is written before reads wait.
     for (
       let before = 0;
-      !(await itsFeed.delivered.reached(feed.position, METADATA_RETRY_TIMEOUT_MS));
+      !(await itsFeed.isWrittenWithin(feed.position, METADATA_RETRY_TIMEOUT_MS));
       before = itsFeed.position
     ) {
       signal.throwIfAborted();
-      if (itsFeed.position === before)
+      const { stall } = itsFeed;
+      if (stall !== undefined)
+        throw new PredastoreError('metadata-unavailable', `the fetched view cannot be written: ${stall}`);
+      if (itsFeed.position === before && other.position.applied >= before)
         throw new PredastoreError('metadata-unavailable', 'the fetched view does not follow the stream');
     }
     // Reads wait from here on.

@@ -1,11 +1,14 @@
 // A disk gives other bytes of a view than were written, and the records have left the stream.
 
 import { readdir } from 'node:fs/promises';
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { StreamAdmin } from '../../../../src/net/bus/jetstream/stream-admin.ts';
 import { nodeId } from '../../../../src/base/core/ids.ts';
+import { METADATA_RETRY_TIMEOUT_MS } from '../../../../src/base/core/limits.ts';
+import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { encodeObject } from '../../../../src/metadata/records/record-codec.ts';
 import { METADATA_STREAM, objectSubject } from '../../../../src/metadata/subjects.ts';
+import { View } from '../../../../src/metadata/view/view.ts';
 import { VIEW_FILE } from '../../../../src/metadata/view/view-file.ts';
 import { corruptView } from '../../../support/corrupt-view.ts';
 import { keysOf, MetadataPlanes, someObject } from '../../../support/metadata-planes.ts';
@@ -21,7 +24,7 @@ let two;
 
 const at = (key, bucketId = 'old') => ({ bucketId, key });
 const isDamaged = async ({ plane }) => (await plane.status()).isViewDamaged;
-const healed = (node) => until(async () => !(await isDamaged(node)), 30_000);
+const healed = (node) => until(async () => !(await isDamaged(node)));
 
 async function open(id, directory) {
   const opened = await planes.open(nats.urls, id, directory, { streamMessages: 100 });
@@ -87,6 +90,29 @@ test('a view that is too corrupt to write is replaced, however large the backlog
   await one.plane.objects.put(at('last', 'many'), someObject(), 'any');
   expect(await keysOf(two.plane, 'old', { prefix: 'a' })).toEqual(['a rare key', 'a rare kez']);
   expect(await keysOf(two.plane, 'many', { limit: 100_000 })).toHaveLength(6_001);
+});
+
+test('a fetched view that writes its backlog slowly is not discarded', async () => {
+  const { openFetched } = View.prototype;
+  const opening = jest.spyOn(View.prototype, 'openFetched').mockImplementation(async function (...args) {
+    const fetched = await openFetched.apply(this, args);
+    jest.spyOn(fetched, 'apply').mockImplementationOnce(async (batch) => {
+      await systemClock.sleep(METADATA_RETRY_TIMEOUT_MS + 2_000);
+      return fetched.apply(batch);
+    });
+    await one.plane.objects.put(at('backlog', 'slow'), someObject(), 'any');
+    await two.plane.blobs.catchUp();
+    return fetched;
+  });
+  try {
+    await corruptView(two, 'vermilion');
+    await expect(keysOf(two.plane, 'old', { prefix: 'a' })).rejects.toMatchObject(corrupt);
+    await healed(two);
+    expect(opening).toHaveBeenCalledTimes(1);
+  } finally {
+    opening.mockRestore();
+  }
+  expect(await keysOf(two.plane, 'slow')).toEqual(['backlog']);
 });
 
 test('a node whose truncation note is corrupt replaces its view before it serves', async () => {
