@@ -67,7 +67,12 @@ async function untilPut(isWanted: (reply: WireReply) => boolean): Promise<WireRe
   }
 }
 
-const statusText = async (): Promise<string> => (await cluster!.predastore('status')).text;
+/** Fills the disk of node 2 each time, because compaction may still be freeing the deleted objects. */
+async function statusWithFullDisk(): Promise<string> {
+  await cluster!.fillDisk(2, DISK_BYTES / 32);
+  return (await cluster!.predastore('status')).text;
+}
+
 const terminal = {
   run: async (command: readonly string[]) => {
     const { isOk, text } = await cluster!.predastore(...command.at(-1)!.trim().split(' ').slice(1));
@@ -109,15 +114,19 @@ const reserveOf = (node: number): string => join(cluster!.dataOf(node).path, 'sp
 
     // One full disk leaves no room for the parity.
     for (const node of cluster!.nodes) await cluster!.emptyDisk(node);
-    await cluster!.fillDisk(2, DISK_BYTES / 32);
+    await untilValue(statusWithFullDisk, (text) => text.includes('Disks of node 2 are full'));
     await untilPut(isFull);
     await expectAll();
-    await untilValue(statusText, (text) => text.includes('Disks of node 2 are full'));
     const spareDisk = join(cluster!.cluster.directory, 'spare-disk');
     mkdirSync(spareDisk, { mode: 0o700 });
-    await followRemedy(terminal, statusText, 'are full, so new objects are refused', async ({ run }) => {
-      await run('predastore disk add', { values: { PATH: spareDisk } });
-    });
+    await followRemedy(
+      terminal,
+      statusWithFullDisk,
+      'are full, so new objects are refused',
+      async ({ run }) => {
+        await run('predastore disk add', { values: { PATH: spareDisk } });
+      },
+    );
     await untilPut(isWhole);
     await expectAll();
   },

@@ -10,6 +10,7 @@ import { promisify } from 'node:util';
 import { ClusterAccess } from '../../../src/tools/cli/commands/cluster-access.ts';
 import { ClusterWatcher, leaderOf } from '../../../src/tools/cli/commands/cluster-state.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
+import { ifExists } from '../../../src/base/platform/if-exists.ts';
 import { NODE_PROCESS_FLAGS } from '../../../src/base/platform/process-flags.ts';
 import { LocalCluster } from '../../../src/tools/cli/local/local-cluster.ts';
 import { dataDirectoryOf } from '../../../src/storage/data-directory/data-directory.ts';
@@ -294,15 +295,16 @@ export class FaultCluster {
     return flipped;
   }
 
-  /** Leaves about `freeBytes` on the disk of a node, whose other files grow meanwhile. */
+  /** Leaves about `freeBytes` on the disk of a node, whose other files grow meanwhile. It can be repeated. */
   async fillDisk(node: number, freeBytes: number): Promise<void> {
     const directory = this.dataOf(node).segments;
+    const ballast = join(directory, BALLAST);
     for (let attempt = 0; attempt < 10; attempt += 1) {
       const { stdout } = await run('df', ['--output=avail', '-B1', directory]);
       const ballastBytes = Number(stdout.trim().split('\n').at(-1)) - freeBytes * (attempt + 1);
       if (ballastBytes <= 0) return;
-      const length = String(ballastBytes);
-      const filling = run('fallocate', ['-l', length, join(directory, BALLAST)]);
+      const heldBytes = (await ifExists(stat(ballast)))?.size ?? 0;
+      const filling = run('fallocate', ['-l', String(heldBytes + ballastBytes), ballast]);
       if (
         await filling.then(
           () => true,
