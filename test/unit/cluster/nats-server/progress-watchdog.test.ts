@@ -6,12 +6,13 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { messageOf } from '../../../../src/base/core/errors.ts';
-import { NatsSupervisor } from '../../../../src/cluster/nats-server/nats-supervisor.ts';
-import { recordOf } from '../../../../src/storage/data-directory/process-record.ts';
+import { natsRecordFile, NatsSupervisor } from '../../../../src/cluster/nats-server/nats-supervisor.ts';
+import { processActivityOf } from '../../../../src/cluster/nats-server/progress-watchdog.ts';
+import { recordOf, runningProcess } from '../../../../src/storage/data-directory/process-record.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 import { freePort } from '../../../support/nats-server.ts';
-import { until } from '../../../support/until.ts';
+import { until, untilValue } from '../../../support/until.ts';
 
 const BINARY = fileURLToPath(new URL('../../../support/slow-nats-server.js', import.meta.url));
 const HOUR_MS = 3_600_000;
@@ -52,10 +53,10 @@ async function start(): Promise<NatsSupervisor> {
 
 const untilFile = (file: string) => until(() => existsSync(join(directory, file)));
 
-/** Lets time pass for the supervisor, much faster than for the server: until `isOver`, or for `ms`. */
-async function pass(ms: number, isOver = (): boolean => false): Promise<void> {
+/** Lets time pass for the supervisor, much faster than for the server. */
+async function pass(ms: number): Promise<void> {
   const steps = 60;
-  for (let step = 0; step < steps && !isOver(); step += 1) {
+  for (let step = 0; step < steps; step += 1) {
     clock.skip(ms / steps);
     await clock.sleep(10);
   }
@@ -102,11 +103,14 @@ test('a server without progress times out after a minute, at startup and at shut
   say('silent');
   const seen = watched(start());
   await untilFile('reading');
-  const isOver = (): boolean => seen.ending !== '';
-  await pass(HOUR_MS, isOver);
-  while (!isOver()) await pass(HOUR_MS, isOver);
+  const { pid } = (await untilValue(() => runningProcess(natsRecordFile(directory)), Boolean))!;
+  // A failure shows what the watchdog saw, and whether the start or the stop was still waiting.
+  const look = async () => ({ activity: await processActivityOf(pid), lastLine: lines.at(-1) });
+  const ticker = setInterval(() => clock.skip(60_000), 10);
+  await untilValue(look, () => seen.ending !== '').finally(() => clearInterval(ticker));
   expect(seen.ending).toMatch(/has made no progress for 60 s/);
   expect(existsSync(join(directory, 'written'))).toBe(false);
+  expect(await recordOf(pid)).toBeUndefined();
 });
 
 test('a process that is told to stop also stops a server that is still reading', async () => {
