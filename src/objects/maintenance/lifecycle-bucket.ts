@@ -34,6 +34,7 @@ import { dueTransition, hasTransitionTo, type AgedVersion } from '../transitions
 import type { MarkerDates } from './marker-dates.ts';
 import { BULK_DELETIONS_MAX } from '../../base/core/limits.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
+import { settled } from '../../base/platform/task.ts';
 import type { Throttle } from '../../base/platform/throttle.ts';
 import type { ScanThrottle } from '../../base/scheduler/scan-throttle.ts';
 import type { Scheduler } from '../../base/scheduler/scheduler.ts';
@@ -334,6 +335,7 @@ export class BucketWalk {
       stopping.throwIfAborted();
       return work();
     });
+    settled(running, '#settle throws the failure, but may still be waiting for earlier work');
     this.#work.push(running);
     return running;
   }
@@ -346,12 +348,14 @@ export class BucketWalk {
   async #settle(rows: number): Promise<void> {
     this.#parts.examined(rows);
     const waitsForWork = this.#work.length > 0 && this.#parts.pace !== undefined;
+    let failed: PromiseRejectedResult | undefined;
     while (this.#work.length > 0) {
       const work = this.#work;
       this.#work = [];
-      const failed = (await Promise.allSettled(work)).find(({ status }) => status === 'rejected');
-      if (failed?.status === 'rejected') throw failed.reason;
+      const results = await Promise.allSettled(work);
+      failed ??= results.find((result) => result.status === 'rejected');
     }
+    if (failed !== undefined) throw failed.reason;
     const keyState = this.#keyState;
     if (keyState !== undefined) {
       if ((await Promise.all(keyState.removals)).includes(false)) keyState.isBare = false;
