@@ -60,6 +60,13 @@ export class PredastoreError extends Error {
   }
 }
 
+/** Concurrent writes to one object have defeated every attempt. Other objects are not affected. */
+export class ContentionError extends PredastoreError {
+  constructor(what: string) {
+    super('metadata-unavailable', `concurrent writes keep changing ${what}`);
+  }
+}
+
 /** The digest of a body differs from the one that its sender declared. */
 export class DigestMismatchError extends PredastoreError {
   readonly algorithm: string;

@@ -17,7 +17,7 @@
 //   5. Once the metadata was unavailable for a deletion, those of its operation that have not begun fail with
 //      it. Each round would otherwise wait for its own timeout, for minutes in all.
 
-import { errorCodeOf } from '../../base/core/errors.ts';
+import { ContentionError, errorCodeOf } from '../../base/core/errors.ts';
 import { BULK_DELETIONS_MAX, CONCURRENT_DELETIONS_MAX } from '../../base/core/limits.ts';
 import { getOrCreate } from '../../base/core/maps.ts';
 import { AdaptiveLimit } from '../../base/platform/adaptive-limit.ts';
@@ -95,7 +95,8 @@ export class BulkDeletions {
       outcome = await remove();
       return outcome;
     } catch (error) {
-      if (errorCodeOf(error) === 'metadata-unavailable') this.#outages.set(bulk, error);
+      if (errorCodeOf(error) === 'metadata-unavailable' && !(error instanceof ContentionError))
+        this.#outages.set(bulk, error);
       throw error;
     } finally {
       const yields = this.#checkForClients();

@@ -1,6 +1,6 @@
 // Retries a commit that lost a race, with backoff and a limited number of attempts.
 
-import { PredastoreError } from '../../base/core/errors.ts';
+import { ContentionError } from '../../base/core/errors.ts';
 import { unconditional } from '../conditions.ts';
 import { backoffMs } from '../../base/platform/random.ts';
 import type { ObjectContext } from '../object-context.ts';
@@ -30,5 +30,5 @@ export async function retryCommit<T extends { readonly kind: string }>(
     await context.clock.sleep(backoffMs(context.random, tries, RETRY_BASE_MS, RETRY_MAX_MS));
   }
   if (isConditional) return { kind: 'conflict' };
-  throw new PredastoreError('metadata-unavailable', 'concurrent writes keep changing the object');
+  throw new ContentionError('the object');
 }

@@ -3,7 +3,7 @@
 import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
 import { assert } from '../../base/core/assert.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
-import { PredastoreError } from '../../base/core/errors.ts';
+import { ContentionError } from '../../base/core/errors.ts';
 import type { Versioned } from '../../metadata/records/commits.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
@@ -90,10 +90,7 @@ export async function lookUpVersion(
     if (again?.revision === current?.revision) return undefined;
     current = again;
   }
-  throw new PredastoreError(
-    'metadata-unavailable',
-    'concurrent writes keep changing the versions of the object',
-  );
+  throw new ContentionError('the versions of the object');
 }
 
 /** The address of a live object. Every commit uses it, so none can reach the source of a snapshot. */

@@ -42,6 +42,7 @@ async function startNode({ isReplicated = true, isFull = false } = {}) {
     clock,
     peer,
     waiting,
+    metadata: stores.metadata,
     showAllInView: () => Object.assign(stores.metadata.objects, { peek: () => found }),
     smallRequestOn: {
       'this node': () => stores.context.bodyTurns.begin(4096),
@@ -183,22 +184,37 @@ test.each([
   expect(new Set(Errors.map(({ Code }) => Code)).size).toBe(1);
 });
 
-test('lifecycle deletions start in groups, at the configured rate', async () => {
-  const clock = new TestClock({ startMs: Date.parse('2030-01-01') });
-  const Rules = [{ ID: 'all', Status: 'Enabled', Filter: {}, Expiration: { Days: 1 } }];
+test.each([
+  ['its commits', undefined],
+  ['the lookup of its version', 'null'],
+])('a key whose writers keep defeating %s fails alone', async (_, versionId) => {
+  const node = await startNode();
+  const { objects, versions } = node.metadata;
+  let revision = 0;
+  Object.assign(versions, { get: async () => undefined });
+  Object.assign(objects, {
+    get: async () => ({ record: someObject({ versionId: versionId && 'other' }), revision: (revision += 1) }),
+    remove: async ({ key }) => (key === 'busy' ? { kind: 'conflict' } : { kind: 'committed', revision }),
+  });
+  const bulk = { id: 'request' };
+  await Promise.all([
+    expect(node.remove('one', 'busy', bulk, versionId)).rejects.toThrow('concurrent writes'),
+    node.clock.advance(60_000),
+  ]);
+  expect(await node.remove('one', 'quiet', bulk)).toMatchObject({ kind: 'removed' });
+});
+
+const OLD_RECORD = someObject({ modified: '2020-01-01T00:00:00.000Z', size: 1 << 20 });
+
+/** Scans a bucket that has one rule with these actions, and one version for each entry of `keys`. */
+function scan(clock, actions, keys, objects) {
+  const Rules = [{ ID: 'all', Status: 'Enabled', Filter: {}, ...actions }];
   const bucket = someBucket('logs', { settings: { lifecycle: { Rules } } });
-  const record = someObject({ modified: '2020-01-01T00:00:00.000Z' });
-  const entries = keysOf('k', 300).map((key) => ({ kind: 'version', version: { key, record } }));
-  const startsMs = [];
-  const remove = async ({ bulk }) => {
-    if (bulk !== undefined) startsMs.push(clock.nowMs());
-    await clock.sleep(10);
-    return { kind: 'removed' };
-  };
+  const entries = keys.map((key) => ({ kind: 'version', version: { key, record: OLD_RECORD } }));
   const parts = {
-    objects: { listVersions: async () => ({ page: { entries } }), remove },
+    objects: { listVersions: async () => ({ page: { entries } }), ...objects },
     current: () => ({ record: bucket, revision: 1 }),
-    targets: () => [],
+    targets: () => ['GLACIER_IR'],
     calendar: AWS_CALENDAR,
     pace: new Throttle(clock, 300),
     scheduler: unlimitedScheduler(clock),
@@ -208,8 +224,43 @@ test('lifecycle deletions start in groups, at the configured rate', async () => 
     examined: () => undefined,
     ended: () => undefined,
   };
-  const walking = new BucketWalk(parts, bucket).run(undefined, async () => true);
+  return new BucketWalk(parts, bucket).run(undefined, async () => true);
+}
+
+test('lifecycle deletions start in groups, at the configured rate', async () => {
+  const clock = new TestClock({ startMs: Date.parse('2030-01-01') });
+  const startsMs = [];
+  const remove = async ({ bulk }) => {
+    if (bulk !== undefined) startsMs.push(clock.nowMs());
+    await clock.sleep(10);
+    return { kind: 'removed' };
+  };
+  const walking = scan(clock, { Expiration: { Days: 1 } }, keysOf('k', 300), { remove });
   await setImmediate();
   await Promise.all([walking, clock.advance(60_000)]);
   expect([startsMs.length, new Set(startsMs).size, startsMs.at(-1) - startsMs[0]]).toEqual([300, 11, 1000]);
+});
+
+// Jest fails a test during which a rejection is unhandled. A node would exit.
+test.each([
+  ['before', 1_000],
+  ['after', 3_000],
+])('a scan handles the transition of a locked version that fails %s a deletion', async (_, transitionMs) => {
+  const clock = new TestClock({ startMs: Date.parse('2030-01-01') });
+  let failures = 0;
+  const failAfter = async (delayMs) => {
+    await clock.sleep(delayMs);
+    failures += 1;
+    throw new PredastoreError('metadata-unavailable', 'no quorum');
+  };
+  const actions = {
+    NoncurrentVersionExpiration: { NoncurrentDays: 2 },
+    NoncurrentVersionTransitions: [{ NoncurrentDays: 1, StorageClass: 'GLACIER_IR' }],
+  };
+  const ending = scan(clock, actions, ['locked', 'locked', 'other', 'other'], {
+    remove: async ({ key }) => (key === 'locked' ? { kind: 'locked' } : failAfter(2_000)),
+    transition: () => failAfter(transitionMs),
+  }).catch(({ code }) => ({ code, failures }));
+  await clock.advance(60_000);
+  expect(await ending).toEqual({ code: 'metadata-unavailable', failures: 2 });
 });
