@@ -9,12 +9,12 @@
 //      one had.
 
 import { StreamTail, type TailOptions } from '../../net/bus/jetstream/stream-tail.ts';
-import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { METADATA_RETRY_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { noMetrics, type Metrics } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
 import { ViewFeed } from '../log/view-feed.ts';
+import { shortenBacklog, writeBacklog } from './view-backlog.ts';
 import type { FollowerParts, ViewFollower } from './view-follower.ts';
 import { removeView } from '../view/view-directory.ts';
 import type { View } from '../view/view.ts';
@@ -105,7 +105,7 @@ async function obtain(parts: HealerParts, path: string, not: NodeId[]): Promise<
 }
 
 async function overtake(parts: HealerParts, other: View, path: string): Promise<void> {
-  const { view, feed, tail, follower, signal } = parts;
+  const { view, feed, tail, follower, clock, signal } = parts;
   const itsFeed = new ViewFeed({ ...parts, view: other, metrics: noMetrics });
   const itsTail = new StreamTail({
     ...parts,
@@ -123,22 +123,12 @@ async function overtake(parts: HealerParts, other: View, path: string): Promise<
     await itsFeed.close();
   };
   try {
-    // A slow disk may need long for the backlog, so it is written before reads wait.
-    for (
-      let before = 0;
-      !(await itsFeed.isWrittenWithin(feed.position, METADATA_RETRY_TIMEOUT_MS));
-      before = itsFeed.position
-    ) {
-      signal.throwIfAborted();
-      const { stall } = itsFeed;
-      if (stall !== undefined)
-        throw new PredastoreError('metadata-unavailable', `the fetched view cannot be written: ${stall}`);
-      if (itsFeed.position === before && other.position.applied >= before)
-        throw new PredastoreError('metadata-unavailable', 'the fetched view does not follow the stream');
-    }
+    const backlog = { current: feed, view: other, feed: itsFeed, clock, signal };
+    await shortenBacklog(backlog);
     // Reads wait from here on.
     const exchanged = tail.between(async () => {
-      await itsFeed.reachWritten(feed.position);
+      await writeBacklog(backlog);
+      other.throwIfUnusable();
       await stop();
       await other.close();
       await follower.replaceView(() => view.replaceWith(path, view.unusable === undefined));

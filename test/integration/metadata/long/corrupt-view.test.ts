@@ -92,16 +92,21 @@ test('a view that is too corrupt to write is replaced, however large the backlog
   expect(await keysOf(two.plane, 'many', { limit: 100_000 })).toHaveLength(6_001);
 });
 
-test('a fetched view that writes its backlog slowly is not discarded', async () => {
-  const { openFetched } = View.prototype;
+test.each(['backlog', 'remainder'])('a fetched view that writes its %s slowly is kept', async (slowPart) => {
+  const write = async (key) => {
+    await one.plane.objects.put(at(key, slowPart), someObject(), 'any');
+    await two.plane.blobs.catchUp();
+  };
+  const { openFetched, apply } = View.prototype;
   const opening = jest.spyOn(View.prototype, 'openFetched').mockImplementation(async function (...args) {
     const fetched = await openFetched.apply(this, args);
-    jest.spyOn(fetched, 'apply').mockImplementationOnce(async (batch) => {
-      await systemClock.sleep(METADATA_RETRY_TIMEOUT_MS + 2_000);
-      return fetched.apply(batch);
-    });
-    await one.plane.objects.put(at('backlog', 'slow'), someObject(), 'any');
-    await two.plane.blobs.catchUp();
+    for (const part of ['backlog', 'remainder'])
+      jest.spyOn(fetched, 'apply').mockImplementationOnce(async (batch) => {
+        if (part === 'backlog') await write('remainder');
+        if (part === slowPart) await systemClock.sleep(METADATA_RETRY_TIMEOUT_MS + 2_000);
+        return apply.call(fetched, batch);
+      });
+    await write('backlog');
     return fetched;
   });
   try {
@@ -112,7 +117,7 @@ test('a fetched view that writes its backlog slowly is not discarded', async () 
   } finally {
     opening.mockRestore();
   }
-  expect(await keysOf(two.plane, 'slow')).toEqual(['backlog']);
+  expect(await keysOf(two.plane, slowPart)).toEqual(['backlog', 'remainder']);
 });
 
 test('a node whose truncation note is corrupt replaces its view before it serves', async () => {
