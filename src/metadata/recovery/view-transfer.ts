@@ -277,7 +277,7 @@ export class ViewSender {
           reason: messageOf(error),
         },
       );
-      await this.#forget();
+      settled(this.#forget(), 'the next one replaces it');
     }
   }
 
