@@ -14,7 +14,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import { noMetrics, type Metrics } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
 import { ViewFeed } from '../log/view-feed.ts';
-import { shortenBacklog, writeBacklog } from './view-backlog.ts';
+import { shortenBacklog, writeRemainder } from './view-backlog.ts';
 import type { FollowerParts, ViewFollower } from './view-follower.ts';
 import { removeView } from '../view/view-directory.ts';
 import type { View } from '../view/view.ts';
@@ -127,7 +127,7 @@ async function overtake(parts: HealerParts, other: View, path: string): Promise<
     await shortenBacklog(backlog);
     // Reads wait from here on.
     const exchanged = tail.between(async () => {
-      await writeBacklog(backlog);
+      await writeRemainder(backlog);
       other.throwIfUnusable();
       await stop();
       await other.close();
