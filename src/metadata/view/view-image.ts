@@ -77,8 +77,7 @@ export class ViewImage {
   async close(): Promise<void> {
     this.#isClosed = true;
     // Reads that are under way end before the pages may change.
-    await this.#file.close();
-    this.#release();
+    await this.#file.close().finally(() => this.#release());
   }
 }
 
