@@ -5,10 +5,11 @@ import { PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_RETRY_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { lagFree, type Clock } from '../../base/platform/clock.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
+import { STALLED_MS } from '../view/view-writer.ts';
 import type { View } from '../view/view.ts';
 
 /** The time for two transactions on a disk that does not count as stalled yet. */
-const REMAINDER_MS_MAX = 60_000;
+const REMAINDER_MS_MAX = 2 * STALLED_MS;
 
 export interface Backlog {
   /** The feed of the view that is in use. */

@@ -28,7 +28,7 @@ const FLUSH_DELAY_MS = 250;
 const SNAPSHOT_FLUSH_DELAY_MS = 5_000;
 const RETRY_MS = 500;
 /** A transaction that has taken this long, or has failed this often in a row, counts as stalled. */
-const STALLED_MS = 30_000;
+export const STALLED_MS = 30_000;
 const STALLED_FAILURES = 3;
 const GATHERED_MESSAGES_MAX = 4 * TAIL_BATCH_MESSAGES;
 const HAS_ROOM = Promise.resolve();
