@@ -24,9 +24,8 @@ import { systemClock } from '../../src/base/platform/clock.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
 import { PROJECT_DIRECTORY } from '../../src/base/platform/version.ts';
-import type { CpuProfile } from './flame-graph.ts';
 import { prepareLoad, type LoadOptions, type LoadResult } from './load/workload.ts';
-import { partsOf } from './node-cpu/profile-parts.ts';
+import { partsOf, type CpuProfile } from './node-cpu/profile-parts.ts';
 import { MAIN_THREAD, threadTimesOf, timesSince, type ThreadTimes } from './load/thread-times.ts';
 
 const KIB = 1024;

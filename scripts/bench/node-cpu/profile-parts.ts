@@ -3,7 +3,16 @@
 // A sample belongs to the innermost frame that a rule names. So a hash counts for the part that asked for it,
 // and a write to a socket counts for the sockets.
 
-import type { CpuProfile } from '../flame-graph.ts';
+interface ProfileNode {
+  readonly id: number;
+  readonly callFrame: { readonly functionName: string; readonly url: string };
+  readonly children?: readonly number[];
+}
+
+export interface CpuProfile {
+  readonly nodes: readonly ProfileNode[];
+  readonly samples: readonly number[];
+}
 
 /** Work without a JavaScript frame: the event loop, socket reads, TLS decryption and the HTTP parser. */
 const NATIVE = 'event loop, native reads';

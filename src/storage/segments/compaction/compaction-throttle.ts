@@ -33,7 +33,7 @@ export interface CompactionThrottleParts {
 
 /**
  * The share of time spent moving shards. Steps take longer under load, so the pauses grow with the load too.
- * Compaction slows appends by about this share (docs/internals/component-benchmarks.md).
+ * Compaction slows appends by about this share.
  */
 const DUTY_UNDER_LOAD = 0.08;
 /** The duty cycle under disk pressure, or when there was no append or read since the previous step. */

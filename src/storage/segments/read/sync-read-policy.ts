@@ -1,10 +1,9 @@
 // Decides whether a read runs synchronously on the event loop or on Node's thread pool.
 //
-// Reading a cached fragment through the pool costs three to five times as much CPU (147 µs against 35 µs in
-// total on a busy machine, scripts/bench/segments.ts), but a synchronous read that misses the page cache
-// delays every request of the node. If the kernel can read cached data without blocking, that is used.
-// Otherwise small reads are synchronous as long as they are fast. After a slow one, all reads use the pool
-// for PAUSE_MS, so at most one slow read blocks the event loop in that time.
+// Reading a cached fragment through the pool costs three to five times as much CPU, but a synchronous read
+// that misses the page cache delays every request of the node. If the kernel can read cached data without
+// blocking, that is used. Otherwise small reads are synchronous as long as they are fast. After a slow one,
+// all reads use the pool for PAUSE_MS, so at most one slow read blocks the event loop in that time.
 
 import type { Clock } from '../../../base/platform/clock.ts';
 import type { OpenFile } from '../../../base/platform/files.ts';

@@ -7,8 +7,8 @@
 // format. The parity rows do not depend on M, so M may be raised later.
 //
 // The arithmetic runs synchronously on the calling thread, because a stripe takes less time than waking
-// another thread (scripts/bench/erasure.ts). For the runs of large bodies, the native core multiplies by the
-// same matrices on other threads (core/src/runs).
+// another thread. For the runs of large bodies, the native core multiplies by the same matrices on other
+// threads (core/src/runs).
 
 import { LRUCache } from 'lru-cache';
 import { assert, present } from '../../../base/core/assert.ts';
