@@ -7,11 +7,10 @@ import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { systemClock } from '../../src/base/platform/clock.ts';
-import { underLoad } from './load.ts';
 import { until } from './until.ts';
 
 const ELEMENT = 'element-6066-11e4-a52e-4f735466cecf';
-const WAIT_MS = underLoad(15_000);
+const WAIT_MS = 60_000;
 
 /** Reaches loopback addresses alone: everything else goes to a proxy that is not there. */
 const PREFERENCES = {

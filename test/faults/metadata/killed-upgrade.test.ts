@@ -12,7 +12,7 @@ import { silentLogger } from '../../../src/base/platform/log.ts';
 const SAMPLE = join(import.meta.dirname, '../../golden/metadata-view/v4.lmdb');
 const OPENING = join(import.meta.dirname, '../../support/killed-view-opening.js');
 /** Each step costs the start of a process. KILL_STRIDE=1 tries them all. */
-const STRIDE = Number(process.env.KILL_STRIDE ?? 5);
+const STRIDE = Number(process.env.KILL_STRIDE ?? 3);
 
 async function contentOf(directory) {
   const view = await View.open({ directory, clock: systemClock, logger: silentLogger });
