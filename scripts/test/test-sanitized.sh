@@ -16,5 +16,5 @@ mv "$library.node" "dist/native/linux-$(node -p process.arch)-gnu.node"
 sanitized() { LD_PRELOAD=$(gcc -print-file-name=libasan.so) ASAN_OPTIONS=detect_leaks=0 "$@"; }
 # The twins would pass the tests, too.
 sanitized node -e "import('./dist/src/base/native/addon.js').then(({ nativeCore }) => process.exit(nativeCore === null ? 1 : 0))"
-sanitized npm test -- -w 1 --forceExit --testTimeout 300000 test/fuzz/native-core tls-front test/integration/net/transport test/integration/storage/shards \
+sanitized npm test -- -w 1 --forceExit --testTimeout 300000 test/fuzz/native-core fuzzed-connections tls-front test/integration/net/transport test/integration/storage/shards \
   'platform/(md5|digests|files)' fragment erasure-code off-thread-md5 stripe-runs body-bypass

@@ -4,13 +4,12 @@
 import { closeSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { nativeCore } from '../../src/base/native/addon.ts';
 import { FAST_DISK, inTemporaryDirectory } from '../support/segment-stores.ts';
+import fc from '../support/fast-check.ts';
 
 const RUNS = {
   numRuns: 30 * Number(process.env.FUZZ_RUNS || 30),
-  seed: Number(process.env.FUZZ_SEED || 1),
   endOnFailure: true,
 };
 const LENGTH = 20_000;

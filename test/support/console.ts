@@ -5,7 +5,8 @@ import { Refusal, type S3Caller } from '../../src/tools/console/session.ts';
 import { applyEdits, type Section } from '../../src/tools/console/settings/form-model.ts';
 import { pathOf, queryText, signedHeaders } from '../../src/tools/console/sign.ts';
 import { xml, type Xml } from '../../src/tools/console/xml.ts';
-import { ACCESS_KEY, REGION, SECRET_KEY, type TestGateway } from './test-gateway.ts';
+import type { TestGateway } from './test-gateway.ts';
+import { ACCESS_KEY, REGION, SECRET_KEY } from './test-signer.ts';
 
 /** Parses well-formed XML whose texts contain no references. */
 export function tree(text: string): Xml {

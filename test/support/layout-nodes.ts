@@ -9,30 +9,15 @@ import { configConflicts } from '../../src/cluster/layout/config-conflicts.ts';
 import { ClusterMembership } from '../../src/cluster/membership.ts';
 import { RingChanges } from '../../src/cluster/ring-changes.ts';
 import { nodeOf } from '../../src/contracts/config/config.ts';
-import { parseConfig } from '../../src/contracts/config/load-config.ts';
 import { dataDirectoryOf } from '../../src/storage/data-directory/data-directory.ts';
 import { startMember } from '../../src/cluster/layout/start-layout.ts';
 import { systemClock } from '../../src/base/platform/clock.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
-import { systemRandom } from '../../src/base/platform/random.ts';
+import { RUNTIME } from './layout-files.ts';
 import { MetadataPlanes } from './metadata-planes.ts';
 import { startNats } from './nats-server.ts';
 import { unlimitedScheduler } from './scheduler.ts';
 import { surveyOf } from './survey.ts';
-
-export const RUNTIME = { clock: systemClock, random: systemRandom, logger: silentLogger };
-
-/** A file with storage nodes `ids`, of which node 1 has the NATS server. Nothing listens at its addresses. */
-export function fileOf(ids, { rs = [2, 1], head = '', tail = '', lines = {}, hosts = {} } = {}) {
-  const hostOf = (id) => hosts[id] ?? `192.0.2.${id}`;
-  const entries = ids.map(
-    (id) => `[[storage]]\nid = ${id}\nhost = "${hostOf(id)}"\nport = ${9000 + id}\n${lines[id] ?? ''}\n`,
-  );
-  const code = rs.length === 0 ? '' : `[rs]\ndata = ${rs[0]}\nparity = ${rs[1]}\n`;
-  const server = ids.includes(1) ? `[[db]]\nid = 1\nhost = "${hostOf(1)}"\nport = 4222\n` : '';
-  const text = `version = 1\nregion = "r"\n${head}\n${code}${server}${entries.join('')}${tail}`;
-  return parseConfig(text, { file: 'cluster.toml', directory: '/', overrides: {}, readSecret: () => '' });
-}
 
 export class LayoutNodes {
   /** What each node answers to a request for its status. */

@@ -9,14 +9,7 @@ import { Kvm } from '@nats-io/kv';
 
 import { connectBus, type Bus } from '../../src/net/bus/connection.ts';
 import { unlimitedHistory } from '../../src/net/bus/jetstream/history-limits.ts';
-import type {
-  BlobRecord,
-  BucketRecord,
-  ObjectRecord,
-  PartRecord,
-  UploadRecord,
-} from '../../src/contracts/records.ts';
-import { composeWriteId, nodeId } from '../../src/base/core/ids.ts';
+import { nodeId } from '../../src/base/core/ids.ts';
 import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
 import { openMetadata, type MetadataOptions } from '../../src/metadata/open-metadata.ts';
 import { METADATA_STREAM } from '../../src/metadata/subjects.ts';
@@ -129,75 +122,6 @@ export async function removeClusterVersion({ plane, bus }: Pick<TestPlane, 'plan
   await (await new Kvm(bus.control.nats).open('s3')).delete('_m.version');
   await until(() => Promise.resolve(!plane.members.isFinalized));
   await (await jetstreamManager(bus.control.nats)).streams.update(METADATA_STREAM, unlimitedHistory(1));
-}
-
-export function someBlob(overrides: Partial<BlobRecord> = {}): BlobRecord {
-  return {
-    write: composeWriteId(1_700_000_000_000, nodeId(1), systemRandom.bytes(8)),
-    size: 5,
-    k: 2,
-    m: 1,
-    cell: 65_536,
-    epoch: 1,
-    nodes: [nodeId(1), nodeId(2), nodeId(3)],
-    ...overrides,
-  };
-}
-
-export function someObject(overrides: Partial<ObjectRecord> = {}): ObjectRecord {
-  return {
-    v: 1,
-    size: 5,
-    etag: '5d41402abc4b2a76b9719d911017c592',
-    modified: '2026-01-02T03:04:05.678Z',
-    headers: { 'content-type': 'text/plain' },
-    meta: { colour: 'blue' },
-    blobs: [someBlob()],
-    request: systemRandom.bytes(8).toString('hex'),
-    ...overrides,
-  };
-}
-
-export function someUpload(overrides: Partial<UploadRecord> = {}): UploadRecord {
-  return {
-    v: 1,
-    id: systemRandom.bytes(16).toString('hex'),
-    key: 'key',
-    initiated: '2026-01-02T03:04:05.678Z',
-    headers: { 'content-type': 'text/plain' },
-    meta: { colour: 'blue' },
-    account: '111122223333',
-    request: systemRandom.bytes(8).toString('hex'),
-    ...overrides,
-  };
-}
-
-export function somePart(overrides: Partial<PartRecord> = {}): PartRecord {
-  return {
-    v: 1,
-    number: 1,
-    size: 5,
-    etag: '5d41402abc4b2a76b9719d911017c592',
-    modified: '2026-01-02T03:04:05.678Z',
-    blobs: [someBlob()],
-    request: systemRandom.bytes(8).toString('hex'),
-    ...overrides,
-  };
-}
-
-export function someBucket(name: string, overrides: Partial<BucketRecord> = {}): BucketRecord {
-  return {
-    v: 1,
-    id: `id-${name}`,
-    name,
-    account: '111122223333',
-    region: 'us-east-1',
-    created: '2026-01-02T03:04:05.678Z',
-    state: 'active',
-    public: false,
-    declared: false,
-    ...overrides,
-  };
 }
 
 /** The names on a page, prefixes as they are. */

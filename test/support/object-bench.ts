@@ -16,7 +16,7 @@ import { createErasureCode } from '../../src/storage/shards/erasure/reed-solomon
 import { ringWith, rulesWith } from './placement.ts';
 import { MemoryMetadata } from './memory-metadata.ts';
 import { MemoryShards } from './memory-shards.ts';
-import { someBucket } from './metadata-planes.ts';
+import { someBucket } from './sample-records.ts';
 import { timeOf } from './open-gate.ts';
 
 const LIMIT_BYTES = 100_000_000;

@@ -5,7 +5,7 @@ import type { ShardKey } from '../../src/base/core/shard-key.ts';
 import { encodeClosingRecord, encodeRequest } from '../../src/storage/shards/wire-format.ts';
 import type { TransportConnection, TransportStream } from '../../src/net/transport/transport.ts';
 import { bytesOf, hashOf, recordOf } from './segment-stores.ts';
-import { readAll } from './transport-pair.ts';
+import { readAll } from './read-all.ts';
 
 export function putRequest(key: ShardKey, lengthBytes: number): Buffer {
   return encodeRequest({ kind: 'put', put: { key, objectHash: hashOf(key), lengthBytes } });

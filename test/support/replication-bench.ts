@@ -18,7 +18,7 @@ import { UnreplicatedVersions } from '../../src/features/replication/status/unre
 import { TransferGate } from '../../src/features/replication/transfer-gate.ts';
 import { VersionReader } from '../../src/features/replication/version-reader.ts';
 import { TestClock } from './test-clock.ts';
-import { someBucket } from './metadata-planes.ts';
+import { someBucket } from './sample-records.ts';
 import { ObjectBench } from './object-bench.ts';
 import { SeededChance } from './seeded-chance.ts';
 

@@ -2,7 +2,8 @@
 
 import { S3Client, type S3ClientConfig } from '@aws-sdk/client-s3';
 import { silentLogger } from '../../src/base/platform/log.ts';
-import { ACCESS_KEY, REGION, SECRET_KEY, type TestGateway } from './test-gateway.ts';
+import type { TestGateway } from './test-gateway.ts';
+import { ACCESS_KEY, REGION, SECRET_KEY } from './test-signer.ts';
 
 export function sdkOf({ endpoint }: TestGateway, config: S3ClientConfig = {}): S3Client {
   return new S3Client({

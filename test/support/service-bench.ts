@@ -310,3 +310,10 @@ export async function benchOn(
   metadata.heldBuckets.set(record.name, { record, revision: 1 });
   return bench;
 }
+
+/** `ok`, or the code of the refusal. */
+export const outcomeOf = (reply) =>
+  reply.then(
+    () => 'ok',
+    (error) => error.code ?? Promise.reject(error),
+  );

@@ -12,7 +12,8 @@ import { noMetrics } from '../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
 import { ScheduleRunner } from '../../src/features/snapshots/schedule-runner.ts';
 import { LOCK_DAYS_MAX } from '../../src/contracts/snapshot-schedules.ts';
-import { MetadataPlanes, someObject } from './metadata-planes.ts';
+import { MetadataPlanes } from './metadata-planes.ts';
+import { someObject } from './sample-records.ts';
 import { startNats } from './nats-server.ts';
 import { REGION, ServiceBench } from './service-bench.ts';
 import { openGate, timeOf } from './open-gate.ts';
@@ -158,10 +159,3 @@ export class SnapshotService {
 
 export const allowing = (Action, Resource = '*') =>
   JSON.stringify({ Statement: [{ Effect: 'Allow', Action, Resource }] });
-
-/** `ok`, or the code of the refusal. */
-export const outcomeOf = (reply) =>
-  reply.then(
-    () => 'ok',
-    (error) => error.code ?? Promise.reject(error),
-  );

@@ -7,7 +7,8 @@ import { createInterface } from 'node:readline';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { PipeNetwork } from './pipe-transport.ts';
-import { echo, newTransport, readAll, type TransportKind } from './transport-pair.ts';
+import { echo, newTransport, type TransportKind } from './transport-pair.ts';
+import { readAll } from './read-all.ts';
 
 const HERE = '127.0.0.1';
 const OWN_PATH = fileURLToPath(import.meta.url);

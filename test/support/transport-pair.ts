@@ -53,12 +53,6 @@ export async function transportPair(kind: TransportKind, onStream: StreamHandler
   return { server, client, listener, connection, members, close };
 }
 
-export async function readAll(stream: TransportStream): Promise<Buffer> {
-  const parts: Uint8Array[] = [];
-  for (let part = await stream.read(); part !== null; part = await stream.read()) parts.push(part);
-  return Buffer.concat(parts);
-}
-
 /** Sends from pooled buffers, and overwrites whatever the pool hands out next, as another request would. */
 export async function sendPooled(
   stream: TransportStream,

@@ -1,7 +1,7 @@
 // Forms of browser uploads for tests: fields, a policy over them, and a signature made after the AWS documentation.
 
 import { createHmac } from 'node:crypto';
-import { ACCESS_KEY, REGION, SECRET_KEY } from './test-gateway.ts';
+import { ACCESS_KEY, REGION, SECRET_KEY } from './test-signer.ts';
 
 export const BOUNDARY = '----WebKitFormBoundary7MA4YWxkTrZu0gW';
 

@@ -19,7 +19,7 @@ import { nodeBusOf, NodeProcesses } from '../../support/cluster.ts';
 import { createAuthority, startRelay } from '../../support/endpoint-relay.ts';
 import { ENDPOINT, GUEST, policyOf, proxyHeader } from '../../support/proxy-header.ts';
 import { reserveNetwork } from '../../support/reservations.ts';
-import { ACCESS_KEY, REGION, SECRET_KEY } from '../../support/test-gateway.ts';
+import { ACCESS_KEY, REGION, SECRET_KEY } from '../../support/test-signer.ts';
 import { until } from '../../support/until.ts';
 import { BOUNDARY, formBody, signedFields } from '../../support/upload-form.ts';
 

@@ -14,7 +14,8 @@ import { hasMc, mcEnvironment } from '../../support/minio-clients.ts';
 import { allow, deny, exportOf, secretOf } from '../../support/minio-export.ts';
 import { clientEnvironment } from '../../support/tenants/two-sites.ts';
 import { hasMinio, startMinio } from '../../support/other-stores.ts';
-import { iamCallers, policyOf } from '../../support/tenants/iam-callers.ts';
+import { iamCallers } from '../../support/tenants/iam-callers.ts';
+import { policyOf } from '../../support/tenants/policies.ts';
 import { until } from '../../support/until.ts';
 
 jest.setTimeout(180_000);

@@ -7,7 +7,8 @@ import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals
 import { operations } from '../../../src/contracts/operations.ts';
 import { TEST_CREDENTIALS, TEST_REGION, TestCluster } from '../../support/cluster.ts';
 import { TestOidcProvider } from '../../support/oidc-provider.ts';
-import { allow, iamCallers, outcome, policyOf, trusting } from '../../support/tenants/iam-callers.ts';
+import { iamCallers, outcome } from '../../support/tenants/iam-callers.ts';
+import { allow, policyOf, trusting } from '../../support/tenants/policies.ts';
 
 jest.setTimeout(120_000);
 const [listed, unlisted] = [new TestOidcProvider(), new TestOidcProvider()];

@@ -5,7 +5,8 @@ import { connect } from '@nats-io/transport-node';
 import { BUCKET_POLICY_BYTES_MAX } from '../../../src/base/core/limits.ts';
 import { userRecordId } from '../../../src/contracts/iam.ts';
 import { TestCluster } from '../../support/cluster.ts';
-import { allow, iamCallers, outcome, policyOf, trusting } from '../../support/tenants/iam-callers.ts';
+import { iamCallers, outcome } from '../../support/tenants/iam-callers.ts';
+import { allow, policyOf, trusting } from '../../support/tenants/policies.ts';
 
 jest.setTimeout(120_000);
 let cluster;

@@ -9,7 +9,8 @@ import { encodeRequest } from '../../../src/storage/shards/wire-format.ts';
 import { truncateStream } from '../../support/metadata-stream.ts';
 import { PipeNetwork } from '../../support/pipe-transport.ts';
 import { TestCluster } from '../../support/cluster.ts';
-import { newTransport, readAll } from '../../support/transport-pair.ts';
+import { newTransport } from '../../support/transport-pair.ts';
+import { readAll } from '../../support/read-all.ts';
 
 let cluster;
 let bus;

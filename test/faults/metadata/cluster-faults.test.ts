@@ -7,7 +7,8 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
 import { isPredastoreError } from '../../../src/base/core/errors.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
-import { keysOf, MetadataPlanes, someObject } from '../../support/metadata-planes.ts';
+import { keysOf, MetadataPlanes } from '../../support/metadata-planes.ts';
+import { someObject } from '../../support/sample-records.ts';
 import { startNats, type TestNats, type TestNatsServer } from '../../support/nats-server.ts';
 import { until } from '../../support/until.ts';
 

@@ -14,16 +14,8 @@ import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
-import {
-  keysOf,
-  MetadataPlanes,
-  someBlob,
-  someBucket,
-  someObject,
-  somePart,
-  someUpload,
-  type TestPlane,
-} from '../../support/metadata-planes.ts';
+import { keysOf, MetadataPlanes, type TestPlane } from '../../support/metadata-planes.ts';
+import { someBlob, someBucket, someObject, somePart, someUpload } from '../../support/sample-records.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 import { until } from '../../support/until.ts';
 

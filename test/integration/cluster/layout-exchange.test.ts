@@ -13,7 +13,7 @@ import { nodeOf } from '../../../src/contracts/config/config.ts';
 import { parseConfig } from '../../../src/contracts/config/load-config.ts';
 import { RequestGate } from '../../../src/s3/gateway/request-gate.ts';
 import { dataDirectoryOf } from '../../../src/storage/data-directory/data-directory.ts';
-import { RUNTIME } from '../../support/layout-nodes.ts';
+import { RUNTIME } from '../../support/layout-files.ts';
 import { freePort } from '../../support/nats-server.ts';
 import { temporaryDirectory } from '../../support/segment-stores.ts';
 import { until } from '../../support/until.ts';

@@ -3,7 +3,8 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/base/core/ids.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
-import { MetadataPlanes, someBlob, someObject, somePart, someUpload } from '../../support/metadata-planes.ts';
+import { MetadataPlanes } from '../../support/metadata-planes.ts';
+import { someBlob, someObject, somePart, someUpload } from '../../support/sample-records.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 

@@ -6,7 +6,8 @@ import { METADATA_HISTORY } from '../../../src/base/core/limits.ts';
 import { Guards } from '../../../src/metadata/log/guards.ts';
 import { ViewFeed } from '../../../src/metadata/log/view-feed.ts';
 import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
-import { MetadataPlanes, someBucket, someObject } from '../../support/metadata-planes.ts';
+import { MetadataPlanes } from '../../support/metadata-planes.ts';
+import { someBucket, someObject } from '../../support/sample-records.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 

@@ -12,7 +12,8 @@ import { reserveOf } from '../../../src/metadata/log/metadata-capacity.ts';
 import { systemClock, type Clock } from '../../../src/base/platform/clock.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { busOptions } from '../../support/bus-fixture.ts';
-import { keysOf, MetadataPlanes, someObject } from '../../support/metadata-planes.ts';
+import { keysOf, MetadataPlanes } from '../../support/metadata-planes.ts';
+import { someObject } from '../../support/sample-records.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 
 const LIMIT_BYTES = 16 * 1024 * 1024;

@@ -4,7 +4,8 @@
 import { afterAll, afterEach, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
 import { GroupCommit } from '../../../src/metadata/log/group-commit.ts';
 import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
-import { MetadataPlanes, someObject } from '../../support/metadata-planes.ts';
+import { MetadataPlanes } from '../../support/metadata-planes.ts';
+import { someObject } from '../../support/sample-records.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { until } from '../../support/until.ts';
 

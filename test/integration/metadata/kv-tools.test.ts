@@ -3,7 +3,8 @@
 import { Kvm } from '@nats-io/kv';
 import { connect } from '@nats-io/transport-node';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { MetadataPlanes, someBucket, someObject } from '../../support/metadata-planes.ts';
+import { MetadataPlanes } from '../../support/metadata-planes.ts';
+import { someBucket, someObject } from '../../support/sample-records.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 
 let nats: TestNats;

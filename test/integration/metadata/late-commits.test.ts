@@ -5,7 +5,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { ObjectRecord } from '../../../src/contracts/records.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
-import { MetadataPlanes, someBlob, someObject, somePart, someUpload } from '../../support/metadata-planes.ts';
+import { MetadataPlanes } from '../../support/metadata-planes.ts';
+import { someBlob, someObject, somePart, someUpload } from '../../support/sample-records.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 
 const RACES = 100;

@@ -3,7 +3,8 @@
 import { expect, test } from '@jest/globals';
 import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
 import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';
-import { keysOf, MetadataPlanes, someObject } from '../../support/metadata-planes.ts';
+import { keysOf, MetadataPlanes } from '../../support/metadata-planes.ts';
+import { someObject } from '../../support/sample-records.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { until } from '../../support/until.ts';
 

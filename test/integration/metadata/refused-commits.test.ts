@@ -3,7 +3,8 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
 import { METADATA_STREAM, objectSubject } from '../../../src/metadata/subjects.ts';
-import { MetadataPlanes, someObject } from '../../support/metadata-planes.ts';
+import { MetadataPlanes } from '../../support/metadata-planes.ts';
+import { someObject } from '../../support/sample-records.ts';
 import { startNats } from '../../support/nats-server.ts';
 
 const TIMEOUT_MS = 30_000;

@@ -2,7 +2,8 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { corruptView } from '../../support/corrupt-view.ts';
-import { keysOf, MetadataPlanes, someObject } from '../../support/metadata-planes.ts';
+import { keysOf, MetadataPlanes } from '../../support/metadata-planes.ts';
+import { someObject } from '../../support/sample-records.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { until } from '../../support/until.ts';
 

@@ -1,13 +1,8 @@
 // How much is in a bucket: counted with every change, and the same when it is recounted.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import {
-  MetadataPlanes,
-  someBucket,
-  someObject,
-  somePart,
-  someUpload,
-} from '../../support/metadata-planes.ts';
+import { MetadataPlanes } from '../../support/metadata-planes.ts';
+import { someBucket, someObject, somePart, someUpload } from '../../support/sample-records.ts';
 import { downgradeView } from '../../support/legacy-view.ts';
 import { startNats } from '../../support/nats-server.ts';
 

@@ -9,7 +9,8 @@ import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { versionName } from '../../../src/metadata/subjects.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import type { ObjectAddress } from '../../../src/metadata/tables/object-table.ts';
-import { MetadataPlanes, someBlob, someObject } from '../../support/metadata-planes.ts';
+import { MetadataPlanes } from '../../support/metadata-planes.ts';
+import { someBlob, someObject } from '../../support/sample-records.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 
 let nats: TestNats;

@@ -3,10 +3,10 @@
 
 import { createHash, createHmac } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { AwsChunkedDecoder, type ChunkedFraming } from '../../../src/auth/chunked-body.ts';
 import type { ChunkSigning } from '../../../src/auth/sigv4.ts';
 import { errorCodeOf } from '../../../src/base/core/errors.ts';
+import fc from '../../support/fast-check.ts';
 
 const signing: ChunkSigning = {
   signingKey: Buffer.alloc(32, 7),

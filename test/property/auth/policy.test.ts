@@ -1,5 +1,4 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import {
   evaluate,
   parseBucketPolicy,
@@ -10,6 +9,7 @@ import {
 import { Pattern } from '../../../src/auth/policy/pattern.ts';
 import { accountCaller, ANONYMOUS } from '../../../src/auth/policy/principal.ts';
 import type { PolicyRequest } from '../../../src/auth/policy/statement.ts';
+import fc from '../../support/fast-check.ts';
 
 const BUCKET = 'photos';
 const ACCOUNT = '111111111111';

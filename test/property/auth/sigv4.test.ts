@@ -1,12 +1,12 @@
 // The verifier against the AWS SDK's own signer: what that signs is accepted, and not a character of it may change.
 
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { ConfiguredCredentials } from '../../../src/auth/credentials.ts';
 import { SignatureVerifier, type Authentication } from '../../../src/auth/sigv4.ts';
 import { isS3Error } from '../../../src/contracts/s3-errors.ts';
 import { awsSigner } from '../../support/aws-signer.ts';
 import { TestClock } from '../../support/test-clock.ts';
+import fc from '../../support/fast-check.ts';
 
 const NOW = Date.UTC(2026, 10, 22, 12, 0, 0);
 const clock = new TestClock({ startMs: NOW, hasRealTimers: true });

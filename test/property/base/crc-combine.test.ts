@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { CrcCombination, type CrcAlgorithm } from '../../../src/base/core/crc-combine.ts';
 import { createDigest } from '../../../src/base/platform/digests.ts';
+import fc from '../../support/fast-check.ts';
 
 const ALGORITHMS: readonly CrcAlgorithm[] = ['crc32', 'crc32c', 'crc64nvme'];
 

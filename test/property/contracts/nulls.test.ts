@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { validateRequest, withoutAbsent } from '../../../src/contracts/validators.ts';
 import { operationNames } from '../../../src/contracts/operations.ts';
+import fc from '../../support/fast-check.ts';
 
 describe('any JSON', () => {
   test('loses its null members and nothing else', () => {

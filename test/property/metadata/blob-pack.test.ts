@@ -1,12 +1,12 @@
 // Object records come back as they were, packed or not.
 
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
 
 import type { BlobRecord } from '../../../src/contracts/records.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
 import { decodeObject, decodeSummary, encodeObject } from '../../../src/metadata/records/record-codec.ts';
-import { someBlob, someObject } from '../../support/metadata-planes.ts';
+import { someBlob, someObject } from '../../support/sample-records.ts';
+import fc from '../../support/fast-check.ts';
 
 const count = fc.nat({ max: Number.MAX_SAFE_INTEGER });
 const blobs: fc.Arbitrary<BlobRecord> = fc

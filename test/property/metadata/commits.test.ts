@@ -2,7 +2,6 @@
 // them or are dropped with their leader, and whose old leaders tell old history. Others write the same subjects meanwhile.
 
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
 
 import type { CommitOutcome } from '../../../src/metadata/records/commits.ts';
 import type {
@@ -20,6 +19,7 @@ import { systemRandom } from '../../../src/base/platform/random.ts';
 import { ModelFeed } from '../../support/model-feed.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
 import { TestClock } from '../../support/test-clock.ts';
+import fc from '../../support/fast-check.ts';
 
 const SUBJECTS = ['$KV.s3.o.b.k', '$KV.s3.v.b.k'] as const;
 const UNANSWERED = { kind: 'unanswered', reason: 'lost' } as const;

@@ -4,7 +4,6 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { operations } from '../../../src/contracts/operations.ts';
 import { composeVersionId } from '../../../src/base/core/ids.ts';
 import { writeMembers } from '../../../src/s3/gateway/document-codec.ts';
@@ -20,8 +19,9 @@ import { stored } from '../../../src/metadata/rows/view-rows.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
-import { someObject } from '../../support/metadata-planes.ts';
+import { someObject } from '../../support/sample-records.ts';
 import { OTHER_ACCOUNT, ServiceBench } from '../../support/service-bench.ts';
+import fc from '../../support/fast-check.ts';
 
 const SEED = 34;
 const LISTED = 'size etag modified checksums storageClass acl versionId nullVersion deleteMarker'.split(' ');

@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 
 import { encodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { objectSubject } from '../../../src/metadata/subjects.ts';
@@ -13,7 +12,8 @@ import { scanObjects, type ListPage, type ListQuery } from '../../../src/metadat
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
-import { someObject } from '../../support/metadata-planes.ts';
+import { someObject } from '../../support/sample-records.ts';
+import fc from '../../support/fast-check.ts';
 
 let directory: string;
 let view: View;

@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 import { afterEach, describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 
 import type { TailMessage } from '../../../src/net/bus/jetstream/stream-session.ts';
 import type { BlobRecord } from '../../../src/contracts/records.ts';
@@ -16,7 +15,8 @@ import { scanParts } from '../../../src/metadata/view/upload-listing.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
-import { someBlob, someObject, somePart, someUpload } from '../../support/metadata-planes.ts';
+import { someBlob, someObject, somePart, someUpload } from '../../support/sample-records.ts';
+import fc from '../../support/fast-check.ts';
 
 const BUCKET = 'refs';
 const directories: string[] = [];

@@ -15,7 +15,7 @@ import { SNAPSHOT_TABLES } from '../../../src/metadata/rows/view-tables.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
-import { someBlob, someObject } from '../../support/metadata-planes.ts';
+import { someBlob, someObject } from '../../support/sample-records.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
 
 const BUCKETS = ['b', 'b1'];

@@ -1,7 +1,6 @@
 // The key encoding: every S3 name has one subject, and every subject at most one name.
 
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 
 import {
   decodeName,
@@ -11,6 +10,7 @@ import {
   partSubject,
   uploadSubject,
 } from '../../../src/metadata/subjects.ts';
+import fc from '../../support/fast-check.ts';
 
 const fits = (name: string): boolean => name !== '' && Buffer.byteLength(name) <= 1024;
 const nasty = fc.constantFrom(

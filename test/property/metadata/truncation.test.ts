@@ -2,7 +2,6 @@
 // are on their way for any time, answers that get lost, and a stream that is truncated again and again.
 
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { nodeId } from '../../../src/base/core/ids.ts';
 import { MetadataLog } from '../../../src/metadata/log/metadata-log.ts';
 import { StreamTruncation } from '../../../src/metadata/space/stream-truncation.ts';
@@ -11,6 +10,7 @@ import { noMetrics } from '../../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { ModelFeed } from '../../support/model-feed.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
+import fc from '../../support/fast-check.ts';
 
 const KEYS = ['$KV.s3.o.b.k', '$KV.s3.o.b.l'];
 const KEEP = 4;

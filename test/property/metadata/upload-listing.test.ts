@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 
 import { encodeRecord } from '../../../src/metadata/records/record-codec.ts';
 import { uploadSubject } from '../../../src/metadata/subjects.ts';
@@ -13,7 +12,8 @@ import { scanUploads, type UploadPage, type UploadQuery } from '../../../src/met
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
-import { someUpload } from '../../support/metadata-planes.ts';
+import { someUpload } from '../../support/sample-records.ts';
+import fc from '../../support/fast-check.ts';
 
 interface Upload {
   readonly key: string;

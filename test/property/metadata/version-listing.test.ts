@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 
 import type { ObjectRecord } from '../../../src/contracts/records.ts';
 import { composeVersionId, NULL_VERSION } from '../../../src/base/core/ids.ts';
@@ -21,7 +20,8 @@ import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
-import { someObject } from '../../support/metadata-planes.ts';
+import { someObject } from '../../support/sample-records.ts';
+import fc from '../../support/fast-check.ts';
 
 let directory: string;
 let view: View;

@@ -1,7 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { describe, expect, jest, test } from '@jest/globals';
-import fc from 'fast-check';
 import {
   bodyOf,
   collect,
@@ -23,6 +22,7 @@ import { TestClock } from '../../support/test-clock.ts';
 import { MemoryShards } from '../../support/memory-shards.ts';
 import { wantedLayout } from '../../../src/storage/placement/wanted-layout.ts';
 import { ringWith, rulesWith } from '../../support/placement.ts';
+import fc from '../../support/fast-check.ts';
 
 function contextOf(shards: MemoryShards, k: number, m: number, floor = k): BlobContext {
   return {

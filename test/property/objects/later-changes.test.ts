@@ -1,9 +1,9 @@
 // Tags and legal holds that are changed at two sites, over a line that delays, repeats and turns around what it carries: both end the same.
 
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { afterChange } from '../../../src/objects/later-changes.ts';
 import { propertiesOf } from '../../../src/objects/object-properties.ts';
+import fc from '../../support/fast-check.ts';
 
 const rule = {
   Status: 'Enabled',

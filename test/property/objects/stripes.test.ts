@@ -1,5 +1,4 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { FRAGMENT_BODY_BYTES } from '../../../src/base/core/limits.ts';
 import {
   cellColumns,
@@ -12,6 +11,7 @@ import {
   stripesOf,
   type BlobShape,
 } from '../../../src/storage/placement/stripes.ts';
+import fc from '../../support/fast-check.ts';
 
 const shapes: fc.Arbitrary<BlobShape> = fc.record({
   sizeBytes: fc.oneof(

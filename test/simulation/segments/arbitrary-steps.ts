@@ -1,9 +1,9 @@
 // Random histories: what fast-check draws and shrinks.
 
-import fc from 'fast-check';
 import type { CrashScript, Part } from './crash-run.ts';
 import type { Deed, Step } from './history.ts';
 import { FULL_SEGMENTS, KEYS } from './known-steps.ts';
+import fc from '../../support/fast-check.ts';
 
 const key = fc.nat(KEYS - 1);
 /** Around the edges of fragments and windows; seven fragments fill a segment, more get one of their own. */

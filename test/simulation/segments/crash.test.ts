@@ -4,12 +4,12 @@
 
 import { env } from 'node:process';
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import * as engine from '../../../src/storage/segments/segment-store.ts';
 import { arbitraryScript } from './arbitrary-steps.ts';
 import { runCrashScript, type CrashScript } from './crash-run.ts';
 import { writingDirectly } from './engine.ts';
 import { CRASH_SCRIPTS } from './known-steps.ts';
+import fc from '../../support/fast-check.ts';
 
 const RUNS = Number(env['SIMULATION_RUNS'] ?? 14);
 const SEED = env['SIMULATION_SEED'];

@@ -5,7 +5,6 @@
 // path of a counterexample, the number of the call that fails), and `shrink` to make what `crash` finds
 // small. The last line of the output is a SimulationEnd as JSON. Exit status 0 whatever was found.
 
-import fc from 'fast-check';
 import { messageOf } from '../../../src/base/core/errors.ts';
 import * as engine from '../../../src/storage/segments/segment-store.ts';
 import { arbitraryScript } from './arbitrary-steps.ts';
@@ -13,6 +12,7 @@ import { runCrashScript, type CrashScript } from './crash-run.ts';
 import { FAULT_KINDS, callsToFail, runFaultScript, type FaultScript } from './fault-run.ts';
 import { CRASH_SCRIPTS, FAULT_HISTORY, WIDE_FAULT_HISTORY, WIDE_SEGMENT_BYTES_MAX } from './known-steps.ts';
 import { restingStore, runCorruption } from './corruption-run.ts';
+import fc from '../../support/fast-check.ts';
 
 const STEPS_MAX = 14;
 

@@ -2,8 +2,8 @@
 
 import { createHmac } from 'node:crypto';
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { isHmacOf } from '../../../src/auth/hmac.ts';
+import fc from '../../support/fast-check.ts';
 
 const keys = fc.uint8Array({ minLength: 1, maxLength: 64 });
 // The long ones are around the size of the reused buffer.

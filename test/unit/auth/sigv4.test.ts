@@ -13,7 +13,7 @@ import {
   SECRET_KEY,
   signedHead,
   type RequestToSign,
-} from '../../support/test-gateway.ts';
+} from '../../support/test-signer.ts';
 
 const verifier = new SignatureVerifier({
   credentials: new ConfiguredCredentials([

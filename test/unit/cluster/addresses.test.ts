@@ -17,7 +17,7 @@ import {
   parseNodeConfig,
   sharedSettingsOf,
 } from '../../../src/contracts/config/node-config-file.ts';
-import { fileOf, RUNTIME } from '../../support/layout-nodes.ts';
+import { fileOf, RUNTIME } from '../../support/layout-files.ts';
 
 const [OLD, NEAR, FAR, BRIDGE] = ['192.0.2.1', '192.0.2.77', '198.51.100.1', '203.0.113.1'];
 const ALL = '0.0.0.0';

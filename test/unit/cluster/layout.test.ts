@@ -11,7 +11,7 @@ import { overlay } from '../../../src/cluster/layout/machines.ts';
 import { byCapacity, reweighed, withGrowth } from '../../../src/cluster/layout/weights.ts';
 import { natsUrls } from '../../../src/contracts/config/config.ts';
 import { decodeCluster } from '../../../src/metadata/records/record-codec.ts';
-import { fileOf } from '../../support/layout-nodes.ts';
+import { fileOf } from '../../support/layout-files.ts';
 
 const GOLDEN = { path: fileURLToPath(new URL('../../golden/cluster', import.meta.url)) };
 const FILE = fileOf([1, 2, 3]);

@@ -5,7 +5,7 @@ import { RingChanges } from '../../../src/cluster/ring-changes.ts';
 import { RecordChanges } from '../../../src/metadata/blobs/record-changes.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { TestClock } from '../../support/test-clock.ts';
-import { someBlob } from '../../support/metadata-planes.ts';
+import { someBlob } from '../../support/sample-records.ts';
 import { unlimitedScheduler } from '../../support/scheduler.ts';
 import { ringWith } from '../../support/placement.ts';
 import { surveyOf } from '../../support/survey.ts';

@@ -8,7 +8,7 @@ import type { ObjectRecord } from '../../../src/contracts/records.ts';
 import { METADATA_RECORD_BYTES_MAX } from '../../../src/base/core/limits.ts';
 import { decodeObject, decodeSummary, encodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
-import { someBlob, someObject } from '../../support/metadata-planes.ts';
+import { someBlob, someObject } from '../../support/sample-records.ts';
 
 /** The worst a client can make: every part of another size, with the longest checksum, and as much metadata as S3 takes. */
 function manyParts(count: number): ObjectRecord {

@@ -18,7 +18,7 @@ import { noMetrics } from '../../../src/base/platform/metrics.ts';
 import { withHeldReplies } from '../../../src/s3/service/fast-reads/held-replies.ts';
 import { leasedRecordOf, leasing } from '../../../src/s3/service/fast-reads/leased-reads.ts';
 import { TestClock } from '../../support/test-clock.ts';
-import { someBlob, someObject } from '../../support/metadata-planes.ts';
+import { someBlob, someObject } from '../../support/sample-records.ts';
 import { ModelFeed } from '../../support/model-feed.ts';
 import { REVOCATIONS, ROLES } from '../../../src/metadata/records/kinds.ts';
 

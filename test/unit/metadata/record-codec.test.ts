@@ -8,7 +8,7 @@ import {
   encodeObject,
   encodeRecord,
 } from '../../../src/metadata/records/record-codec.ts';
-import { someBlob, someBucket, someObject } from '../../support/metadata-planes.ts';
+import { someBlob, someBucket, someObject } from '../../support/sample-records.ts';
 
 const bytesOf = (value: unknown): Buffer => Buffer.from(JSON.stringify(value));
 

@@ -21,7 +21,7 @@ import { stored, viewKey } from '../../../src/metadata/rows/view-rows.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
-import { someObject } from '../../support/metadata-planes.ts';
+import { someObject } from '../../support/sample-records.ts';
 
 const sampleOf = (version) =>
   fileURLToPath(new URL(`../../golden/metadata-view/${version}.lmdb`, import.meta.url));

@@ -7,7 +7,7 @@ import { Throttle } from '../../../src/base/platform/throttle.ts';
 import { observeLoad } from '../../../src/cluster/background-load.ts';
 import { AWS_CALENDAR } from '../../../src/objects/expiry.ts';
 import { BucketWalk } from '../../../src/objects/maintenance/lifecycle-bucket.ts';
-import { someBucket, someObject } from '../../support/metadata-planes.ts';
+import { someBucket, someObject } from '../../support/sample-records.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { timeOf } from '../../support/open-gate.ts';
 import { unlimitedScheduler } from '../../support/scheduler.ts';

@@ -1,7 +1,6 @@
 // When lifecycle rules end things: AWS's own examples, and the edges of filters and days.
 
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import type { LifecycleRule } from '../../../src/contracts/bucket-settings.ts';
 import {
   AWS_CALENDAR,
@@ -12,6 +11,7 @@ import {
   noncurrentExpiry,
   uploadExpiry,
 } from '../../../src/objects/expiry.ts';
+import fc from '../../support/fast-check.ts';
 
 const at = (text: string): number => Date.parse(text);
 const rule = (fields: Partial<LifecycleRule>): LifecycleRule => ({

@@ -13,7 +13,7 @@ import type {
   UploadLocator,
 } from '../../../src/objects/multipart-store.ts';
 import { createDigest } from '../../../src/base/platform/digests.ts';
-import { someBlob } from '../../support/metadata-planes.ts';
+import { someBlob } from '../../support/sample-records.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 
 const MIB = 1024 * 1024;

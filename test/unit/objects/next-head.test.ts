@@ -4,7 +4,7 @@ import { composeVersionId, isLaterVersion } from '../../../src/base/core/ids.ts'
 import { nextVersion } from '../../../src/objects/commit/next-version.ts';
 import type { ObjectContext } from '../../../src/objects/object-context.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
-import { someBucket } from '../../support/metadata-planes.ts';
+import { someBucket } from '../../support/sample-records.ts';
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 const versionAt = (ms: number): string => composeVersionId(ms, systemRandom.bytes(16), undefined);

@@ -1,7 +1,6 @@
 // What is sealed beside a shard: it comes back as it was, and never grows past its row.
 
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import type { BucketRecord, ObjectRecord, UploadRecord } from '../../../src/contracts/records.ts';
 import { nodeId, parseWriteId } from '../../../src/base/core/ids.ts';
 import { SHARD_RECORD_BYTES_MAX } from '../../../src/base/core/limits.ts';
@@ -11,6 +10,7 @@ import {
   embeddedBucketOf,
   type EmbeddedObject,
 } from '../../../src/objects/write/embedded-record.ts';
+import fc from '../../support/fast-check.ts';
 
 const BUCKET: BucketRecord = {
   v: 1,

@@ -3,7 +3,6 @@
 
 import { createCipheriv } from 'node:crypto';
 import { describe, expect, jest, test } from '@jest/globals';
-import fc from 'fast-check';
 import { bodyBuffers } from '../../../src/base/core/buffer-pool.ts';
 import { HeldBytes } from '../../../src/base/core/held-bytes.ts';
 import { nativeCore, RUN_DIGESTS } from '../../../src/base/native/addon.ts';
@@ -17,6 +16,7 @@ import { shardBytes, stripeAt, stripeCount } from '../../../src/storage/placemen
 import { DigestCheck } from '../../../src/objects/write/digest-check.ts';
 import { createErasureCode, createErasureCodeOn } from '../../../src/storage/shards/erasure/reed-solomon.ts';
 import { TestClock } from '../../support/test-clock.ts';
+import fc from '../../support/fast-check.ts';
 
 const CELL = 65_536;
 const MIB = 1024 * 1024;

@@ -12,7 +12,8 @@ import { OffThreadMd5 } from '../../../../src/base/platform/off-thread-md5.ts';
 import { reportNativeCore } from '../../../../src/base/platform/native-status.ts';
 import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
 import { openTlsFront } from '../../../../src/base/platform/tls-front.ts';
-import { echo, readAll, transportPair } from '../../../support/transport-pair.ts';
+import { echo, transportPair } from '../../../support/transport-pair.ts';
+import { readAll } from '../../../support/read-all.ts';
 import { until } from '../../../support/until.ts';
 
 const HERE = '127.0.0.1';

@@ -4,7 +4,8 @@
 import { createSocket } from 'node:dgram';
 import { randomBytes } from 'node:crypto';
 import { expect, test } from '@jest/globals';
-import { echo, readAll, transportPair } from '../../../support/transport-pair.ts';
+import { echo, transportPair } from '../../../support/transport-pair.ts';
+import { readAll } from '../../../support/read-all.ts';
 
 const HERE = '127.0.0.1';
 /** Where the kind of a QUIC packet lies: initial, handshake, retry, short, and what there is none of. */

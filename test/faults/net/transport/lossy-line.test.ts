@@ -5,7 +5,8 @@ import { once } from 'node:events';
 import { expect, test } from '@jest/globals';
 import { nativeCore } from '../../../../src/base/native/addon.ts';
 import { PipeNetwork } from '../../../support/pipe-transport.ts';
-import { newTransport, readAll } from '../../../support/transport-pair.ts';
+import { newTransport } from '../../../support/transport-pair.ts';
+import { readAll } from '../../../support/read-all.ts';
 
 const HERE = '127.0.0.1';
 const ETHERNET_BYTES = 1_452;

@@ -6,7 +6,8 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { nativeCore } from '../../../../src/base/native/addon.ts';
 import { PipeNetwork } from '../../../support/pipe-transport.ts';
 import { underLoad } from '../../../support/load.ts';
-import { newTransport, readAll } from '../../../support/transport-pair.ts';
+import { newTransport } from '../../../support/transport-pair.ts';
+import { readAll } from '../../../support/read-all.ts';
 
 const HERE = '127.0.0.1';
 const BODY = Buffer.alloc(512 * 1024);

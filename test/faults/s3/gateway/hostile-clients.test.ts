@@ -5,7 +5,8 @@ import { createHash, createHmac } from 'node:crypto';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import type { OutgoingBody } from '../../../../src/base/core/body.ts';
-import { RawConnection, signedHead, startGateway, type TestGateway } from '../../../support/test-gateway.ts';
+import { RawConnection, startGateway, type TestGateway } from '../../../support/test-gateway.ts';
+import { signedHead } from '../../../support/test-signer.ts';
 import { until } from '../../../support/until.ts';
 
 let gateway: TestGateway;

@@ -2,7 +2,8 @@
 // nothing reaches the store.
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import { RawConnection, signedHead, startGateway, type TestGateway } from '../../../support/test-gateway.ts';
+import { RawConnection, startGateway, type TestGateway } from '../../../support/test-gateway.ts';
+import { signedHead } from '../../../support/test-signer.ts';
 
 let gateway: TestGateway;
 let connection: RawConnection;

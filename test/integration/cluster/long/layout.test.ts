@@ -8,7 +8,8 @@ import { newClusterRecord, withMachine } from '../../../../src/cluster/layout/ma
 import { CLUSTER_SUBJECT } from '../../../../src/metadata/subjects.ts';
 import { MetadataPlanes } from '../../../support/metadata-planes.ts';
 import { startNats } from '../../../support/nats-server.ts';
-import { fileOf, LayoutNodes, RUNTIME } from '../../../support/layout-nodes.ts';
+import { LayoutNodes } from '../../../support/layout-nodes.ts';
+import { fileOf, RUNTIME } from '../../../support/layout-files.ts';
 import { until } from '../../../support/until.ts';
 
 const MIRRORED = { dataShards: 1, parityShards: 2, writeFloor: 2, degradedWrites: true };

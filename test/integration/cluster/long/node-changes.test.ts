@@ -2,8 +2,9 @@
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { withFixedErasure } from '../../../../src/cluster/layout/machines.ts';
-import { fileOf, LayoutNodes } from '../../../support/layout-nodes.ts';
-import { someBlob, someObject } from '../../../support/metadata-planes.ts';
+import { LayoutNodes } from '../../../support/layout-nodes.ts';
+import { fileOf } from '../../../support/layout-files.ts';
+import { someBlob, someObject } from '../../../support/sample-records.ts';
 
 const TB = 1e12;
 const MIB = 1024 * 1024;

@@ -22,7 +22,8 @@ import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { busOptions } from '../../../support/bus-fixture.ts';
 import { TestClock } from '../../../support/test-clock.ts';
-import { MetadataPlanes, someObject } from '../../../support/metadata-planes.ts';
+import { MetadataPlanes } from '../../../support/metadata-planes.ts';
+import { someObject } from '../../../support/sample-records.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 
 interface Told {

@@ -7,7 +7,7 @@ import { isOperatorNote, lastPolicySubject } from '../../../../src/metadata/subj
 import { DecodedTables } from '../../../../src/metadata/view/decoded-tables.ts';
 import { RestoreBench } from '../../../support/restore-bench.ts';
 import { ACCOUNT, OTHER_ACCOUNT } from '../../../support/service-bench.ts';
-import { outcomeOf } from '../../../support/snapshot-service.ts';
+import { outcomeOf } from '../../../support/service-bench.ts';
 import { until } from '../../../support/until.ts';
 
 jest.setTimeout(60_000);

@@ -9,7 +9,7 @@ import { createRestorer } from '../../../../src/objects/stored-objects.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { SnapshotReadBench } from '../../../support/snapshot-read-bench.ts';
-import { outcomeOf } from '../../../support/snapshot-service.ts';
+import { outcomeOf } from '../../../support/service-bench.ts';
 
 const SYSTEM = { account: '000000000000', principalArn: 'arn:aws:iam::000000000000:user/system' };
 const OTHER_KEY = { ...SYSTEM, principalArn: 'arn:aws:iam::000000000000:user/other' };

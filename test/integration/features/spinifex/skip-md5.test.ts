@@ -13,7 +13,8 @@ import { createDigest } from '../../../../src/base/platform/digests.ts';
 import { digestsOf } from '../../../../src/features/replication/copy-headers.ts';
 import { ObjectBench } from '../../../support/object-bench.ts';
 import { ACCOUNT, benchOn } from '../../../support/service-bench.ts';
-import { ACCESS_KEY, REGION, SECRET_KEY, startGateway } from '../../../support/test-gateway.ts';
+import { startGateway } from '../../../support/test-gateway.ts';
+import { ACCESS_KEY, REGION, SECRET_KEY } from '../../../support/test-signer.ts';
 
 const Bucket = 'photos';
 const Body = randomBytes(300_000);

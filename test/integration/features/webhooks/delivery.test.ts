@@ -19,7 +19,8 @@ import { DISPATCHER_LEASE, WebhookDispatcher } from '../../../../src/features/we
 import { WebhookAdmin } from '../../../../src/features/webhooks/webhook-admin.ts';
 import { WebhookMetrics } from '../../../../src/features/webhooks/webhook-metrics.ts';
 import { StatusStore } from '../../../../src/features/webhooks/webhook-status.ts';
-import { MetadataPlanes, someBucket, someObject } from '../../../support/metadata-planes.ts';
+import { MetadataPlanes } from '../../../support/metadata-planes.ts';
+import { someBucket, someObject } from '../../../support/sample-records.ts';
 import { startNats } from '../../../support/nats-server.ts';
 import { until } from '../../../support/until.ts';
 import { validateMessage } from '../../../support/validate-message.ts';

@@ -7,7 +7,8 @@ import { VERSION_3_CAPABILITIES } from '../../../../src/contracts/cluster-versio
 import { nodeId } from '../../../../src/base/core/ids.ts';
 import { METADATA_STREAM, objectSubject } from '../../../../src/metadata/subjects.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
-import { MetadataPlanes, removeClusterVersion, someObject } from '../../../support/metadata-planes.ts';
+import { MetadataPlanes, removeClusterVersion } from '../../../support/metadata-planes.ts';
+import { someObject } from '../../../support/sample-records.ts';
 import { startNats } from '../../../support/nats-server.ts';
 import { until } from '../../../support/until.ts';
 

@@ -11,7 +11,8 @@ import { METADATA_STREAM, objectSubject } from '../../../../src/metadata/subject
 import { View } from '../../../../src/metadata/view/view.ts';
 import { VIEW_FILE } from '../../../../src/metadata/view/view-file.ts';
 import { corruptView } from '../../../support/corrupt-view.ts';
-import { keysOf, MetadataPlanes, someObject } from '../../../support/metadata-planes.ts';
+import { keysOf, MetadataPlanes } from '../../../support/metadata-planes.ts';
+import { someObject } from '../../../support/sample-records.ts';
 import { startNats } from '../../../support/nats-server.ts';
 import { until } from '../../../support/until.ts';
 

@@ -4,13 +4,8 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 
 import { nodeId } from '../../../../src/base/core/ids.ts';
 import type { ReclaimEntry } from '../../../../src/metadata/blobs/reclaim-queue.ts';
-import {
-  keysOf,
-  MetadataPlanes,
-  someBlob,
-  someBucket,
-  someObject,
-} from '../../../support/metadata-planes.ts';
+import { keysOf, MetadataPlanes } from '../../../support/metadata-planes.ts';
+import { someBlob, someBucket, someObject } from '../../../support/sample-records.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 import { until } from '../../../support/until.ts';
 import { DAY_MS } from '../../../../src/base/platform/clock.ts';

@@ -5,7 +5,8 @@ import { VERSION_3_CAPABILITIES } from '../../../../src/contracts/cluster-versio
 import { View } from '../../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { MetadataPlanes, someBlob, someObject } from '../../../support/metadata-planes.ts';
+import { MetadataPlanes } from '../../../support/metadata-planes.ts';
+import { someBlob, someObject } from '../../../support/sample-records.ts';
 import { startNats } from '../../../support/nats-server.ts';
 import { until } from '../../../support/until.ts';
 

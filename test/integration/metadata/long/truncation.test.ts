@@ -5,14 +5,8 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { StreamAdmin } from '../../../../src/net/bus/jetstream/stream-admin.ts';
 import { nodeId } from '../../../../src/base/core/ids.ts';
 import { METADATA_STREAM } from '../../../../src/metadata/subjects.ts';
-import {
-  keysOf,
-  MetadataPlanes,
-  someBlob,
-  someBucket,
-  someObject,
-  someUpload,
-} from '../../../support/metadata-planes.ts';
+import { keysOf, MetadataPlanes } from '../../../support/metadata-planes.ts';
+import { someBlob, someBucket, someObject, someUpload } from '../../../support/sample-records.ts';
 import { startNats } from '../../../support/nats-server.ts';
 import { until } from '../../../support/until.ts';
 

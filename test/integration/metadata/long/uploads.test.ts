@@ -10,15 +10,8 @@ import type { MetadataPlane } from '../../../../src/metadata/metadata-store.ts';
 import { objectSubject, partSubject, uploadSubject } from '../../../../src/metadata/subjects.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
-import {
-  keysOf,
-  MetadataPlanes,
-  someBlob,
-  someObject,
-  somePart,
-  someUpload,
-  type TestPlane,
-} from '../../../support/metadata-planes.ts';
+import { keysOf, MetadataPlanes, type TestPlane } from '../../../support/metadata-planes.ts';
+import { someBlob, someObject, somePart, someUpload } from '../../../support/sample-records.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 
 let nats: TestNats;

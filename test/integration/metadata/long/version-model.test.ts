@@ -1,7 +1,6 @@
 // Objects of a bucket whose versioning comes and goes, against a model that does what the AWS pages say, over a real metadata plane.
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { createBucketStore } from '../../../../src/objects/buckets/stored-buckets.ts';
 import type { BucketRecord } from '../../../../src/contracts/records.ts';
 import { bodyOf, collect } from '../../../../src/base/core/body.ts';
@@ -15,6 +14,7 @@ import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { MetadataPlanes } from '../../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 import { ObjectBench } from '../../../support/object-bench.ts';
+import fc from '../../../support/fast-check.ts';
 
 const KEYS = ['a', 'a/b', 'ä'] as const;
 const BODY_BYTES_MAX = 100;

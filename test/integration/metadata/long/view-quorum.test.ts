@@ -11,7 +11,8 @@ import { View } from '../../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { downgradeView } from '../../../support/legacy-view.ts';
-import { keysOf, MetadataPlanes, someObject } from '../../../support/metadata-planes.ts';
+import { keysOf, MetadataPlanes } from '../../../support/metadata-planes.ts';
+import { someObject } from '../../../support/sample-records.ts';
 import { startNats } from '../../../support/nats-server.ts';
 import { until } from '../../../support/until.ts';
 

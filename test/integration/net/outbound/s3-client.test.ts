@@ -7,7 +7,8 @@ import { sendableText } from '../../../../src/s3/gateway/header-text.ts';
 import { readText } from '../../../../src/net/outbound/http.ts';
 import { errorIn, RemoteStoreClient } from '../../../../src/s3/remote-store-client.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
-import { ACCESS_KEY, REGION, SECRET_KEY, startGateway } from '../../../support/test-gateway.ts';
+import { startGateway } from '../../../support/test-gateway.ts';
+import { ACCESS_KEY, REGION, SECRET_KEY } from '../../../support/test-signer.ts';
 
 const agent = new Agent();
 let gateway;

@@ -2,7 +2,6 @@
 
 import { randomBytes } from 'node:crypto';
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
-import fc from 'fast-check';
 import { bodyBuffers } from '../../../../src/base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../../src/base/core/errors.ts';
 import { KIB, MIB, TRANSPORT_FRAME_BYTES_MAX } from '../../../../src/base/core/limits.ts';
@@ -14,8 +13,10 @@ import * as frame from '../../../../src/net/transport/framing/frame.ts';
 import { generateNodeKey } from '../../../../src/net/transport/node-key.ts';
 import { CoreQuic } from '../../../../src/net/transport/quic/quic-core.ts';
 import { createQuicTransport } from '../../../../src/net/transport/quic/quic-transport.ts';
-import { readAll, sendPooled, sha256 } from '../../../support/transport-pair.ts';
+import { sendPooled, sha256 } from '../../../support/transport-pair.ts';
+import { readAll } from '../../../support/read-all.ts';
 import { until } from '../../../support/until.ts';
+import fc from '../../../support/fast-check.ts';
 
 const HERE = '127.0.0.1';
 const BODY = randomBytes(16 * MIB);

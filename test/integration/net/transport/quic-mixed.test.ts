@@ -8,7 +8,8 @@ import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { generateNodeKey } from '../../../../src/net/transport/node-key.ts';
 import { createQuicTransport } from '../../../../src/net/transport/quic/quic-transport.ts';
-import { echo, readAll, sendPooled, sha256 } from '../../../support/transport-pair.ts';
+import { echo, sendPooled, sha256 } from '../../../support/transport-pair.ts';
+import { readAll } from '../../../support/read-all.ts';
 
 const MIB = 1024 * 1024;
 

@@ -12,7 +12,7 @@ import type { MetadataPlane } from '../../../../src/metadata/metadata-store.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import type { ShardStore } from '../../../../src/storage/segments/shard-store.ts';
 import { maintenanceContext, oldWrite, SELF, storeShard } from '../../../support/maintenance-bench.ts';
-import { someBlob } from '../../../support/metadata-planes.ts';
+import { someBlob } from '../../../support/sample-records.ts';
 import { openStore, temporaryDirectory } from '../../../support/segment-stores.ts';
 import { aliasOf, DAY_MS } from '../../../../src/base/platform/clock.ts';
 

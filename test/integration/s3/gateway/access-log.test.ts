@@ -24,14 +24,8 @@ import { kmsNodes } from '../../../support/kms-nodes.ts';
 import { ObjectBench } from '../../../support/object-bench.ts';
 import { refusal, sdkOf } from '../../../support/sdk.ts';
 import { OTHER_ACCOUNT, ServiceBench } from '../../../support/service-bench.ts';
-import {
-  ACCESS_KEY,
-  ACCOUNT,
-  RawConnection,
-  REGION,
-  SECRET_KEY,
-  startGateway,
-} from '../../../support/test-gateway.ts';
+import { RawConnection, startGateway } from '../../../support/test-gateway.ts';
+import { ACCESS_KEY, ACCOUNT, REGION, SECRET_KEY } from '../../../support/test-signer.ts';
 import { until } from '../../../support/until.ts';
 import { BOUNDARY, formBody, signedFields } from '../../../support/upload-form.ts';
 

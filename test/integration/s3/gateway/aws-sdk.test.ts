@@ -23,7 +23,8 @@ import { Readable } from 'node:stream';
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { sdkOf } from '../../../support/sdk.ts';
-import { ACCOUNT, REGION, startGateway, type TestGateway } from '../../../support/test-gateway.ts';
+import { startGateway, type TestGateway } from '../../../support/test-gateway.ts';
+import { ACCOUNT, REGION } from '../../../support/test-signer.ts';
 
 let gateway: TestGateway;
 const clients: S3Client[] = [];

@@ -5,13 +5,13 @@ import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { connect } from 'node:tls';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { nativeCore } from '../../../../src/base/native/addon.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { Listener } from '../../../../src/s3/gateway/listener.ts';
 import { endAfterDraining, expectsContinue, SocketBody } from '../../../../src/s3/gateway/socket-body.ts';
 import { until } from '../../../support/until.ts';
+import fc from '../../../support/fast-check.ts';
 
 const MIB = 1024 * 1024;
 /** A parser that lost its place would find requests in it. */

@@ -4,15 +4,12 @@ import { createHash, createHmac, randomBytes } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { FORM_FIELDS_BYTES_MAX, FORM_FILE_BUFFER_BYTES_MAX } from '../../../../src/base/core/limits.ts';
 import {
-  ACCESS_KEY,
-  ACCOUNT,
   RawConnection,
-  SECRET_KEY,
-  signedHead,
   startGateway,
   type RawReply,
   type TestGateway,
 } from '../../../support/test-gateway.ts';
+import { ACCESS_KEY, ACCOUNT, SECRET_KEY, signedHead } from '../../../support/test-signer.ts';
 import {
   BOUNDARY,
   formBody,

@@ -15,7 +15,6 @@ import {
 } from '@aws-sdk/client-s3';
 import { createHash, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { createBucketStore } from '../../../../src/objects/buckets/stored-buckets.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
@@ -23,8 +22,10 @@ import { BenchClient } from '../../../support/bench-client.ts';
 import { ObjectBench } from '../../../support/object-bench.ts';
 import { ServiceBench } from '../../../support/service-bench.ts';
 import { refusal, sdkOf } from '../../../support/sdk.ts';
-import { ACCOUNT, REGION, startGateway, type TestGateway } from '../../../support/test-gateway.ts';
+import { startGateway, type TestGateway } from '../../../support/test-gateway.ts';
+import { ACCOUNT, REGION } from '../../../support/test-signer.ts';
 import { BOUNDARY, formBody, signedFields } from '../../../support/upload-form.ts';
+import fc from '../../../support/fast-check.ts';
 
 const Bucket = 'secrets';
 const PART = 5 * 1024 * 1024;

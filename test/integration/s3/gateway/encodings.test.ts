@@ -4,14 +4,12 @@ import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import { BenchClient } from '../../../support/bench-client.ts';
 import { ServiceBench } from '../../../support/service-bench.ts';
 import {
-  ACCOUNT,
-  REGION,
   RawConnection,
-  signedHead,
   startGateway,
   type RawReply,
   type TestGateway,
 } from '../../../support/test-gateway.ts';
+import { ACCOUNT, REGION, signedHead } from '../../../support/test-signer.ts';
 
 let bench: ServiceBench;
 let gateway: TestGateway;

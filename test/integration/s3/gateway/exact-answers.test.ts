@@ -7,12 +7,11 @@ import { ObjectBench } from '../../../support/object-bench.ts';
 import { benchOn, type ServiceBench } from '../../../support/service-bench.ts';
 import {
   RawConnection,
-  REGION,
-  signedHead,
   startGateway,
   type RawReply,
   type TestGateway,
 } from '../../../support/test-gateway.ts';
+import { REGION, signedHead } from '../../../support/test-signer.ts';
 
 let bench: ServiceBench;
 let gateway: TestGateway;

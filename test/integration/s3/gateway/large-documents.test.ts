@@ -8,12 +8,11 @@ import { ObjectBench } from '../../../support/object-bench.ts';
 import { benchOn } from '../../../support/service-bench.ts';
 import {
   RawConnection,
-  REGION,
-  signedHead,
   startGateway,
   type RawReply,
   type TestGateway,
 } from '../../../support/test-gateway.ts';
+import { REGION, signedHead } from '../../../support/test-signer.ts';
 
 let gateway: TestGateway;
 

@@ -14,7 +14,8 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/g
 import { BenchClient } from '../../../support/bench-client.ts';
 import { ServiceBench } from '../../../support/service-bench.ts';
 import { refusal, sdkOf } from '../../../support/sdk.ts';
-import { ACCOUNT, REGION, startGateway, type TestGateway } from '../../../support/test-gateway.ts';
+import { startGateway, type TestGateway } from '../../../support/test-gateway.ts';
+import { ACCOUNT, REGION } from '../../../support/test-signer.ts';
 
 const Bucket = 'photos';
 let bench: ServiceBench;

@@ -7,7 +7,8 @@ import { BenchClient } from '../../../support/bench-client.ts';
 import { ObjectBench } from '../../../support/object-bench.ts';
 import { benchOn } from '../../../support/service-bench.ts';
 import { refusal } from '../../../support/sdk.ts';
-import { ACCESS_KEY, ACCOUNT, REGION, SECRET_KEY, startGateway } from '../../../support/test-gateway.ts';
+import { startGateway } from '../../../support/test-gateway.ts';
+import { ACCESS_KEY, ACCOUNT, REGION, SECRET_KEY } from '../../../support/test-signer.ts';
 
 const Bucket = 'photos';
 const AT = { Bucket, Key: 'k' };

@@ -4,7 +4,8 @@ import { element as x } from '../../../../src/s3/gateway/xml.ts';
 import { sign, transmit } from '../../../support/minio-comparison/requests.ts';
 import { ObjectBench } from '../../../support/object-bench.ts';
 import { benchOn } from '../../../support/service-bench.ts';
-import { ACCESS_KEY, REGION, SECRET_KEY, startGateway } from '../../../support/test-gateway.ts';
+import { startGateway } from '../../../support/test-gateway.ts';
+import { ACCESS_KEY, REGION, SECRET_KEY } from '../../../support/test-signer.ts';
 
 const Bucket = 'photos';
 let bench, gateway, received;

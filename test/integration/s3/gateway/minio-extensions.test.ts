@@ -16,7 +16,8 @@ import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { EXTENSIONS } from '../../../../src/s3/gateway/minio/extensions.ts';
 import { BenchClient } from '../../../support/bench-client.ts';
 import { benchWithBucket, REGION } from '../../../support/service-bench.ts';
-import { ACCESS_KEY, RawConnection, SECRET_KEY, startGateway } from '../../../support/test-gateway.ts';
+import { RawConnection, startGateway } from '../../../support/test-gateway.ts';
+import { ACCESS_KEY, SECRET_KEY } from '../../../support/test-signer.ts';
 import { BOUNDARY, formBody } from '../../../support/upload-form.ts';
 
 const Bucket = 'photos';

@@ -6,7 +6,8 @@ import { BenchClient } from '../../../support/bench-client.ts';
 import { sha256, sign, transmit } from '../../../support/minio-comparison/requests.ts';
 import { ObjectBench } from '../../../support/object-bench.ts';
 import { benchOn } from '../../../support/service-bench.ts';
-import { ACCESS_KEY, REGION, SECRET_KEY, startGateway } from '../../../support/test-gateway.ts';
+import { startGateway } from '../../../support/test-gateway.ts';
+import { ACCESS_KEY, REGION, SECRET_KEY } from '../../../support/test-signer.ts';
 
 const key = { accessKeyId: ACCESS_KEY, secretAccessKey: SECRET_KEY };
 const NO_HASH = { signed: { 'x-amz-content-sha256': undefined }, canonical: { payload: sha256('') } };

@@ -3,7 +3,8 @@
 import { describe, expect, test } from '@jest/globals';
 import { ConsolePages } from '../../../../src/s3/gateway/console-pages.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
-import { RawConnection, signedHead, startGateway } from '../../../support/test-gateway.ts';
+import { RawConnection, startGateway } from '../../../support/test-gateway.ts';
+import { signedHead } from '../../../support/test-signer.ts';
 
 describe('objects on the origin of the console', () => {
   const SANDBOXED = [expect.stringMatching(/^sandbox (?!.*allow-(scripts|same-origin|forms))/), undefined];

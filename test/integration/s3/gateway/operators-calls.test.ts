@@ -6,7 +6,8 @@ import { ConfiguredCredentials, principalArnOf } from '../../../../src/auth/cred
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { isOperator } from '../../../../src/s3/service/access/operators.ts';
 import { awsSigner } from '../../../support/aws-signer.ts';
-import { REGION, startGateway, type TestGateway } from '../../../support/test-gateway.ts';
+import { startGateway, type TestGateway } from '../../../support/test-gateway.ts';
+import { REGION } from '../../../support/test-signer.ts';
 
 const OPERATORS = '000000000000';
 const TENANT = '123456789012';

@@ -4,13 +4,8 @@ import { createHmac } from 'node:crypto';
 import { request as httpRequest } from 'node:http';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { awsSigner } from '../../../support/aws-signer.ts';
-import {
-  ACCESS_KEY,
-  REGION,
-  SECRET_KEY,
-  startGateway,
-  type TestGateway,
-} from '../../../support/test-gateway.ts';
+import { startGateway, type TestGateway } from '../../../support/test-gateway.ts';
+import { ACCESS_KEY, REGION, SECRET_KEY } from '../../../support/test-signer.ts';
 
 const signer = awsSigner({ accessKeyId: ACCESS_KEY, secretAccessKey: SECRET_KEY }, REGION);
 

@@ -5,7 +5,8 @@ import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { BenchClient } from '../../../support/bench-client.ts';
 import { ObjectBench } from '../../../support/object-bench.ts';
 import { benchOn } from '../../../support/service-bench.ts';
-import { RawConnection, REGION, signedHead, startGateway } from '../../../support/test-gateway.ts';
+import { RawConnection, startGateway } from '../../../support/test-gateway.ts';
+import { REGION, signedHead } from '../../../support/test-signer.ts';
 
 let gateway;
 

@@ -18,7 +18,8 @@ import { ObjectBench } from '../../../support/object-bench.ts';
 import { SeededChance } from '../../../support/seeded-chance.ts';
 import { benchOn } from '../../../support/service-bench.ts';
 import { TestClock } from '../../../support/test-clock.ts';
-import { REGION, signedHead, startGateway } from '../../../support/test-gateway.ts';
+import { startGateway } from '../../../support/test-gateway.ts';
+import { REGION, signedHead } from '../../../support/test-signer.ts';
 import { rulesWith } from '../../../support/placement.ts';
 
 const KIB = 1024;

@@ -7,7 +7,7 @@ import { MIRROR_FILE, MirrorAppender } from '../../../../src/cluster/disks/mirro
 import { View } from '../../../../src/metadata/view/view.ts';
 import { corruptView } from '../../../support/corrupt-view.ts';
 import { DescribedNode } from '../../../support/described-node.ts';
-import { someObject } from '../../../support/metadata-planes.ts';
+import { someObject } from '../../../support/sample-records.ts';
 import { until } from '../../../support/until.ts';
 
 let one;

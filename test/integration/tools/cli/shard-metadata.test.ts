@@ -20,7 +20,7 @@ import { parseSubject } from '../../../../src/metadata/subjects.ts';
 import { View } from '../../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { someBucket } from '../../../support/metadata-planes.ts';
+import { someBucket } from '../../../support/sample-records.ts';
 import { MASTER_KEY, hashOf, openStore, temporaryDirectory } from '../../../support/segment-stores.ts';
 
 const NODES = [1, 2, 3].map(nodeId);

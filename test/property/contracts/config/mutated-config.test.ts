@@ -2,9 +2,9 @@
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { parseConfig } from '../../../../src/contracts/config/load-config.ts';
 import { errorCodeOf } from '../../../../src/base/core/errors.ts';
+import fc from '../../../support/fast-check.ts';
 
 const VALID = readFileSync(new URL('../../../../config/3node.toml', import.meta.url), 'utf8');
 const LINES = VALID.split('\n').filter((line) => line !== '' && !line.startsWith('#'));

@@ -4,11 +4,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { decodeGroup, rowsOf } from '../../../../src/metadata/rows/row-group.ts';
 import { checkView } from '../../../../src/metadata/view/view-check.ts';
 import { BLANK_STATE } from '../../../../src/metadata/rows/view-state.ts';
 import { ViewStore } from '../../../../src/metadata/rows/view-store.ts';
+import fc from '../../../support/fast-check.ts';
 
 const corrupt = expect.objectContaining({ code: 'metadata-corrupt' });
 let directory;

@@ -1,9 +1,9 @@
 // However a server's bytes are cut into reads, the filter takes every chunk whole and leaves the library the rest as it was.
 
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
 
 import { ChunkFilter } from '../../../../src/net/bus/body/chunk-filter.ts';
+import fc from '../../../support/fast-check.ts';
 
 const BASE = 's3.io.1.abc.';
 const CHUNK_BYTES_MAX = 64;

@@ -1,6 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
 import { headers } from '@nats-io/transport-node';
-import fc from 'fast-check';
 
 import type { DigestClaim } from '../../../../src/base/core/body.ts';
 import { agreeShape, isReplySubject, shapeFor } from '../../../../src/net/bus/body/body-stream.ts';
@@ -14,6 +13,7 @@ import {
   wireClaims,
 } from '../../../../src/net/bus/rpc/envelope.ts';
 import { S3Error, S3_ERRORS, type S3ErrorCode } from '../../../../src/contracts/s3-errors.ts';
+import fc from '../../../support/fast-check.ts';
 
 const algorithm = fc.constantFrom('md5', 'sha1', 'sha256', 'crc32', 'crc32c', 'crc64nvme');
 

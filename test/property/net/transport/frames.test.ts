@@ -1,11 +1,11 @@
 // However the network cuts the bytes, the frames stay the same; whatever garbage comes, the parser refuses or survives.
 
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { isPredastoreError, PredastoreError } from '../../../../src/base/core/errors.ts';
 import { TRANSPORT_ABORT_BYTES_MAX, TRANSPORT_CREDIT_BYTES } from '../../../../src/base/core/limits.ts';
 import { FrameParser, type FrameHandler } from '../../../../src/net/transport/framing/frame-parser.ts';
 import * as frame from '../../../../src/net/transport/framing/frame.ts';
+import fc from '../../../support/fast-check.ts';
 
 /** Records what a parser reports, payload joined per frame. */
 class Recorder implements FrameHandler {

@@ -1,7 +1,6 @@
 // Which shards move when nodes come and go: the same answer everywhere, and no more than has to.
 
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
 import { expect, test } from '@jest/globals';
 import type { BlobRecord, RingMember } from '../../../../src/contracts/records.ts';
 import { composeWriteId, nodeId, type NodeId } from '../../../../src/base/core/ids.ts';
@@ -10,6 +9,7 @@ import { withRepeats } from '../../../../src/storage/placement/spread.ts';
 import { Pool } from '../../../../src/storage/placement/pool.ts';
 import { hasBytes } from '../../../../src/storage/placement/stripes.ts';
 import { failuresSurvived } from '../../../support/durability/survival.ts';
+import fc from '../../../support/fast-check.ts';
 
 const WIDTH = 3;
 const SCENES = Number(process.env['MOVE_SCENES'] ?? 400);

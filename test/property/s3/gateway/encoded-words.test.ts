@@ -1,8 +1,8 @@
 // User metadata in headers: whatever a client says comes back as ASCII that decodes to what it said.
 
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { receivedMetadata, sendableMetadata } from '../../../../src/s3/gateway/header-text.ts';
+import fc from '../../../support/fast-check.ts';
 
 /** Text as the bytes of a header reach us: a character for each. */
 const asBytes = (text: string): string => Buffer.from(text).toString('latin1');

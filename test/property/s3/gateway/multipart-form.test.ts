@@ -1,11 +1,11 @@
 // Forms come out of the parser as they went in, however the network cuts them, and a file never ends early or late.
 
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { isS3Error } from '../../../../src/contracts/s3-errors.ts';
 import { FORM_FIELDS_BYTES_MAX, FORM_FILE_BUFFER_BYTES_MAX } from '../../../../src/base/core/limits.ts';
 import { boundaryOf, fileOf, readFormHead } from '../../../../src/s3/gateway/multipart-form.ts';
 import { BOUNDARY, fieldParts, formBody } from '../../../support/upload-form.ts';
+import fc from '../../../support/fast-check.ts';
 
 const CLOSED = `\r\n--${BOUNDARY}--`;
 

@@ -1,7 +1,6 @@
 // Names survive the gateway: every key through the path, through documents and through listings.
 
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { documentLimitsOf } from '../../../../src/contracts/document-limits.ts';
 import { readXmlBody } from '../../../../src/s3/gateway/request-document.ts';
 import { parseTarget } from '../../../../src/s3/gateway/request-target.ts';
@@ -9,6 +8,7 @@ import { parseXml } from '../../../../src/s3/gateway/xml-parser.ts';
 import { document, leaf } from '../../../../src/s3/gateway/xml.ts';
 import { receivedText, sendableText } from '../../../../src/s3/gateway/header-text.ts';
 import { bucketNameProblem } from '../../../../src/base/core/bucket-name.ts';
+import fc from '../../../support/fast-check.ts';
 
 const key = fc
   .oneof(

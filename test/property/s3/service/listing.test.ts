@@ -1,9 +1,9 @@
 // Paging through any bucket, in any page size, gives what a model of S3 gives in one go.
 
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { decodeToken, encodeToken } from '../../../../src/s3/service/listing/listing.ts';
 import { benchWithBucket, type TypedReply } from '../../../support/service-bench.ts';
+import fc from '../../../support/fast-check.ts';
 
 const key = fc.string({
   unit: fc.constantFrom('a', 'b', '/', '-', 'é', '😀', '\uffff'),

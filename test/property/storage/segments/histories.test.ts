@@ -1,7 +1,6 @@
 // Any history of a store gives what a plain map gives.
 
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import type { ShardStore, ShardWriter } from '../../../../src/storage/segments/shard-store.ts';
 import {
   FAST_DISK,
@@ -15,6 +14,7 @@ import {
   store,
   storedBytesOf,
 } from '../../../support/segment-stores.ts';
+import fc from '../../../support/fast-check.ts';
 
 const OPTIONS = { segmentBytesMax: 150_000 };
 const KEYS = 12;

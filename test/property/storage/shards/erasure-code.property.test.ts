@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { javascriptKernel, createWasmKernel } from '../../../../src/storage/shards/erasure/erasure-kernel.ts';
 import { createErasureCodeOn } from '../../../../src/storage/shards/erasure/reed-solomon.ts';
+import fc from '../../../support/fast-check.ts';
 
 const javascript = javascriptKernel;
 const kernels = [createWasmKernel()!];

@@ -1,5 +1,4 @@
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { ERROR_CATALOGUE, isPredastoreError, type ErrorCode } from '../../../../src/base/core/errors.ts';
 import type { WriteId } from '../../../../src/base/core/ids.ts';
 import { PUT_BYTES_MAX, SHARD_ERROR_BYTES_MAX } from '../../../../src/base/core/limits.ts';
@@ -18,6 +17,7 @@ import {
   PREAMBLE_BYTES,
   type ShardRequest,
 } from '../../../../src/storage/shards/wire-format.ts';
+import fc from '../../../support/fast-check.ts';
 
 const key = fc.record({
   writeId: fc

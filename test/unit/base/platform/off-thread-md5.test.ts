@@ -2,9 +2,9 @@
 
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { nativeCore } from '../../../../src/base/native/addon.ts';
 import { OffThreadMd5 } from '../../../../src/base/platform/off-thread-md5.ts';
+import fc from '../../../support/fast-check.ts';
 
 const bytesOf = (seed, length) => Buffer.alloc(length, createHash('sha512').update(`${seed}`).digest());
 

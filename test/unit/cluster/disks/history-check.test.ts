@@ -4,7 +4,7 @@ import { expect, test } from '@jest/globals';
 import { composeWriteId, nodeId } from '../../../../src/base/core/ids.ts';
 import { historyEndMs } from '../../../../src/cluster/disks/history/history-check.ts';
 import { encodeEmbeddedRecord } from '../../../../src/objects/write/embedded-record.ts';
-import { someObject } from '../../../support/metadata-planes.ts';
+import { someObject } from '../../../support/sample-records.ts';
 
 const HOUR_MS = 3_600_000;
 const stream = '2026-01-01T00:00:00Z';

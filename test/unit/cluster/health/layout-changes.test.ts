@@ -8,7 +8,7 @@ import { healthOf } from '../../../../src/cluster/health/verdict.ts';
 import { CapacityPublisher } from '../../../../src/cluster/layout/capacity-publisher.ts';
 import { RepairSweep } from '../../../../src/objects/maintenance/repair-sweep.ts';
 import { moved } from '../../../../src/storage/placement/shard-moves.ts';
-import { someBlob } from '../../../support/metadata-planes.ts';
+import { someBlob } from '../../../support/sample-records.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 import { Pool } from '../../../../src/storage/placement/pool.ts';
 import { unlimitedScheduler } from '../../../support/scheduler.ts';

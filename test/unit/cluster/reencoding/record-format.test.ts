@@ -12,7 +12,7 @@ import {
   encodeRecord,
 } from '../../../../src/metadata/records/record-codec.ts';
 import { packRecord, unpackRecord } from '../../../../src/metadata/rows/packed-record.ts';
-import { someBlob, someObject, somePart } from '../../../support/metadata-planes.ts';
+import { someBlob, someObject, somePart } from '../../../support/sample-records.ts';
 import { SeededChance } from '../../../support/seeded-chance.ts';
 
 const customerKey = { algorithm: 'AES256', salt: 'c2FsdA==', check: 'Y2hlY2s=' };

@@ -13,7 +13,7 @@ import { withStatus } from '../../../../src/cluster/key-removal.ts';
 import { VERSION_3_CAPABILITIES } from '../../../../src/contracts/cluster-version.ts';
 import { ImportedUsers } from '../../../../src/features/accounts/imported-users.ts';
 import { namesParent, suffixedName } from '../../../../src/features/keys/service-accounts.ts';
-import { allow, policyOf } from '../../../support/tenants/iam-callers.ts';
+import { allow, policyOf } from '../../../support/tenants/policies.ts';
 
 const account = '111122223333';
 const userOf = (action, more) => ({ name: 'app', is_active: true, policy: policyOf(allow(action)), ...more });

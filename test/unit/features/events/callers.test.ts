@@ -6,7 +6,7 @@ import { eventDocument, eventNameOf } from '../../../../src/features/events/even
 import { decodeCaller, encodeCaller } from '../../../../src/contracts/event-caller.ts';
 import { withCaller } from '../../../../src/objects/commit/commit-note.ts';
 import { eventCallerOf } from '../../../../src/s3/service/event-caller.ts';
-import { someBucket, someObject } from '../../../support/metadata-planes.ts';
+import { someBucket, someObject } from '../../../support/sample-records.ts';
 import { ACCOUNT } from '../../../support/service-bench.ts';
 
 const CALLER = {

@@ -5,7 +5,7 @@ import { expect, test } from '@jest/globals';
 import { deliveriesOf } from '../../../../src/features/events/event-targets.ts';
 import { decodeBucket } from '../../../../src/metadata/records/record-codec.ts';
 import { ACCOUNT, benchWithBucket, OTHER_ACCOUNT, REGION } from '../../../support/service-bench.ts';
-import { outcomeOf } from '../../../support/snapshot-service.ts';
+import { outcomeOf } from '../../../support/service-bench.ts';
 
 const Bucket = 'photos';
 const Events = ['s3:ObjectCreated:*'];

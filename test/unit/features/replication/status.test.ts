@@ -16,7 +16,7 @@ import { ReplicationMetrics } from '../../../../src/features/replication/status/
 import { SavedCounts } from '../../../../src/features/replication/status/saved-counts.ts';
 import { EXCLUSIONS } from '../../../../src/features/replication/status/version-state.ts';
 import { VersionReader } from '../../../../src/features/replication/version-reader.ts';
-import { someBucket } from '../../../support/metadata-planes.ts';
+import { someBucket } from '../../../support/sample-records.ts';
 import { memoryValues, ReplicationBench } from '../../../support/replication-bench.ts';
 import { SeededChance } from '../../../support/seeded-chance.ts';
 

@@ -11,7 +11,7 @@ import { systemClock, type Clock } from '../../../../src/base/platform/clock.ts'
 import * as frame from '../../../../src/net/transport/framing/frame.ts';
 import type { FramedStream } from '../../../../src/net/transport/framing/framed-stream.ts';
 import { Channel } from '../../../../src/net/transport/framing/channel.ts';
-import { readAll } from '../../../support/transport-pair.ts';
+import { readAll } from '../../../support/read-all.ts';
 import { ChannelPool } from '../../../../src/net/transport/framing/channel-pool.ts';
 import { ScriptPipe } from '../../../support/script-pipe.ts';
 import { TestClock } from '../../../support/test-clock.ts';

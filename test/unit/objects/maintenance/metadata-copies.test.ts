@@ -25,7 +25,7 @@ import { systemFiles, type Files } from '../../../../src/base/platform/files.ts'
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { spaceAccountsOf } from '../../../../src/base/platform/space-account.ts';
-import { someBlob, someBucket, someObject } from '../../../support/metadata-planes.ts';
+import { someBlob, someBucket, someObject } from '../../../support/sample-records.ts';
 
 const SELF = nodeId(2);
 const BUCKET = someBucket('copied');

@@ -9,7 +9,7 @@ import { View } from '../../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { TestClock } from '../../../support/test-clock.ts';
-import { someBlob, someObject } from '../../../support/metadata-planes.ts';
+import { someBlob, someObject } from '../../../support/sample-records.ts';
 import { inTemporaryDirectory } from '../../../support/segment-stores.ts';
 
 let coverage;

@@ -4,7 +4,7 @@ import { expect, test } from '@jest/globals';
 import { RepairQueue } from '../../../../src/objects/maintenance/repair-queue.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { TestClock } from '../../../support/test-clock.ts';
-import { someBlob } from '../../../support/metadata-planes.ts';
+import { someBlob } from '../../../support/sample-records.ts';
 import { until } from '../../../support/until.ts';
 
 /** What becomes of one entry when repairing its shard ends like this. */

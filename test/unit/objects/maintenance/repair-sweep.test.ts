@@ -6,7 +6,7 @@ import { RecordChanges } from '../../../../src/metadata/blobs/record-changes.ts'
 import { RepairSweep } from '../../../../src/objects/maintenance/repair-sweep.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
-import { someBlob } from '../../../support/metadata-planes.ts';
+import { someBlob } from '../../../support/sample-records.ts';
 import { ringWith } from '../../../support/placement.ts';
 import { unlimitedScheduler } from '../../../support/scheduler.ts';
 import { withSurvey } from '../../../support/survey.ts';

@@ -27,7 +27,7 @@ import { verifyBackup } from '../../../../src/objects/recovery/backup-loader.ts'
 import { EmbeddedRecordTable } from '../../../../src/objects/recovery/embedded-record-table.ts';
 import { rebuildMetadata } from '../../../../src/objects/recovery/metadata-rebuild.ts';
 import { ViewFiller } from '../../../../src/objects/recovery/view-filler.ts';
-import { someBlob, someBucket, someObject } from '../../../support/metadata-planes.ts';
+import { someBlob, someBucket, someObject } from '../../../support/sample-records.ts';
 import { openGate } from '../../../support/open-gate.ts';
 import { unlimitedScheduler } from '../../../support/scheduler.ts';
 

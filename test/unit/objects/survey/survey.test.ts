@@ -10,7 +10,7 @@ import { BlobLedger } from '../../../../src/metadata/ledger/blob-ledger.ts';
 import { encodeJson, encodeObject } from '../../../../src/metadata/records/record-codec.ts';
 import { objectSubject, partSubject, uploadSubject } from '../../../../src/metadata/subjects.ts';
 import { View } from '../../../../src/metadata/view/view.ts';
-import { someBlob, someObject, somePart, someUpload } from '../../../support/metadata-planes.ts';
+import { someBlob, someObject, somePart, someUpload } from '../../../support/sample-records.ts';
 import { ringWith, rulesWith } from '../../../support/placement.ts';
 import { unlimitedScheduler } from '../../../support/scheduler.ts';
 import { temporaryDirectory } from '../../../support/segment-stores.ts';

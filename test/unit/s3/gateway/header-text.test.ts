@@ -1,8 +1,8 @@
 // The dates of reply headers.
 
 import { expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { httpDateOf } from '../../../../src/s3/gateway/header-text.ts';
+import fc from '../../../support/fast-check.ts';
 
 test('a time is written as `Date` writes it', () => {
   const times = fc.oneof(

@@ -3,7 +3,7 @@
 import { expect, test } from '@jest/globals';
 import { parseIdentityPolicy } from '../../../../src/auth/policy/document.ts';
 import { ACCOUNT, benchWithBucket } from '../../../support/service-bench.ts';
-import { outcomeOf } from '../../../support/snapshot-service.ts';
+import { outcomeOf } from '../../../support/service-bench.ts';
 
 const WEBHOOK = 'arn:predastore:webhook:::thumbs';
 const principalArn = `arn:aws:iam::${ACCOUNT}:user/u`;

@@ -1,7 +1,6 @@
 // Reads MinIO's export and translates its policies, without a cluster.
 
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 import { evaluateStatements, parseIdentityPolicy } from '../../../../src/auth/policy/document.ts';
 import { matchesWildcard } from '../../../../src/base/core/wildcard.ts';
 import { readExport } from '../../../../src/tools/cli/store/import/identities/minio-export.ts';
@@ -13,6 +12,7 @@ import {
 } from '../../../../src/tools/cli/store/import/identities/resource-patterns.ts';
 import { ArchiveProblem } from '../../../../src/tools/cli/store/import/identities/zip-archive.ts';
 import { allow, deny, entriesOf, exportOf, zipOf } from '../../../support/minio-export.ts';
+import fc from '../../../support/fast-check.ts';
 
 const VALID = {
   policies: { all: [allow('*', '*')] },

@@ -14,7 +14,8 @@ import { StreamClient } from '../../../../../src/net/bus/jetstream/stream-client
 import { StreamSession } from '../../../../../src/net/bus/jetstream/stream-session.ts';
 import { MessagePairs } from '../../../../../src/net/bus/jetstream/message-pairs.ts';
 import { MessageRange } from '../../../../../src/s3/watch/message-range.ts';
-import { removeClusterVersion, someBlob, someObject } from '../../../../support/metadata-planes.ts';
+import { removeClusterVersion } from '../../../../support/metadata-planes.ts';
+import { someBlob, someObject } from '../../../../support/sample-records.ts';
 import { ACCOUNT, OTHER_ACCOUNT } from '../../../../support/service-bench.ts';
 import { SnapshotReadBench } from '../../../../support/snapshot-read-bench.ts';
 import { outcomeOf } from '../../../../support/tenants/callers.ts';

@@ -3,9 +3,10 @@
 import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { policyWithScope } from '../../../../../src/auth/policy/key-scope.ts';
 import { DAY_MS } from '../../../../../src/base/platform/clock.ts';
-import { someBucket } from '../../../../support/metadata-planes.ts';
+import { someBucket } from '../../../../support/sample-records.ts';
 import { ENDPOINT, GUEST, policyOf } from '../../../../support/proxy-header.ts';
-import { allowing, outcomeOf, SnapshotService } from '../../../../support/snapshot-service.ts';
+import { allowing, SnapshotService } from '../../../../support/snapshot-service.ts';
+import { outcomeOf } from '../../../../support/service-bench.ts';
 
 jest.setTimeout(60_000);
 const service = new SnapshotService();

@@ -14,12 +14,12 @@ import type { StreamHandler, TransportStream } from '../../../../../src/net/tran
 import {
   echo,
   newTransport,
-  readAll,
   sha256,
   TRANSPORT_KINDS,
   transportPair,
   type TransportPair,
 } from '../../../../support/transport-pair.ts';
+import { readAll } from '../../../../support/read-all.ts';
 import { until } from '../../../../support/until.ts';
 import { underLoad } from '../../../../support/load.ts';
 

@@ -17,13 +17,8 @@ import { systemClock, type Clock } from '../../../../../src/base/platform/clock.
 import { silentLogger, type LogFields } from '../../../../../src/base/platform/log.ts';
 import { createMetrics } from '../../../../../src/base/platform/prometheus.ts';
 import { systemRandom } from '../../../../../src/base/platform/random.ts';
-import {
-  ACCESS_KEY,
-  RawConnection,
-  SECRET_KEY,
-  signedHead,
-  startGateway,
-} from '../../../../support/test-gateway.ts';
+import { RawConnection, startGateway } from '../../../../support/test-gateway.ts';
+import { ACCESS_KEY, SECRET_KEY, signedHead } from '../../../../support/test-signer.ts';
 import { until } from '../../../../support/until.ts';
 
 let folder: string;

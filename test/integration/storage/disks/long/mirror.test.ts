@@ -13,7 +13,8 @@ import { systemClock } from '../../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../../src/base/platform/log.ts';
 import { SpaceAccount } from '../../../../../src/base/platform/space-account.ts';
 import { CLUSTER_KEY, DescribedNode, NODE_KEY } from '../../../../support/described-node.ts';
-import { keysOf, someObject } from '../../../../support/metadata-planes.ts';
+import { keysOf } from '../../../../support/metadata-planes.ts';
+import { someObject } from '../../../../support/sample-records.ts';
 import { until } from '../../../../support/until.ts';
 
 const GOLDEN = 'test/golden/disks/described';

@@ -10,19 +10,19 @@ import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
-import { nativeCore } from '../../src/base/native/addon.ts';
-import { systemClock } from '../../src/base/platform/clock.ts';
-import { silentLogger } from '../../src/base/platform/log.ts';
-import { openTlsFront } from '../../src/base/platform/tls-front.ts';
-import { PipeNetwork } from '../support/pipe-transport.ts';
-import { inTemporaryDirectory } from '../support/segment-stores.ts';
-import { echo, newTransport, readAll, sendPooled } from '../support/transport-pair.ts';
+import { nativeCore } from '../../../../src/base/native/addon.ts';
+import { systemClock } from '../../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { openTlsFront } from '../../../../src/base/platform/tls-front.ts';
+import { PipeNetwork } from '../../../support/pipe-transport.ts';
+import { inTemporaryDirectory } from '../../../support/segment-stores.ts';
+import { echo, newTransport, sendPooled } from '../../../support/transport-pair.ts';
+import { readAll } from '../../../support/read-all.ts';
+import fc from '../../../support/fast-check.ts';
 
 const HERE = '127.0.0.1';
 const RUNS = {
   numRuns: Number(process.env.FUZZ_RUNS || 30),
-  seed: Number(process.env.FUZZ_SEED || 1),
   endOnFailure: true,
 };
 const BODY = randomBytes(700_000);

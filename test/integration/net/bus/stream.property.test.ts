@@ -1,7 +1,6 @@
 // Any body, cut in any way, through any window, over a real server, comes out the same; any failure comes out as itself.
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import fc from 'fast-check';
 
 import { BulkLink } from '../../../../src/net/bus/body/bulk-link.ts';
 import { BodyReceiver } from '../../../../src/net/bus/body/body-receiver.ts';
@@ -11,6 +10,7 @@ import { PredastoreError } from '../../../../src/base/core/errors.ts';
 import { BusFixture, patternBytes } from '../../../support/bus-fixture.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 import { until } from '../../../support/until.ts';
+import fc from '../../../support/fast-check.ts';
 
 let nats: TestNats;
 let fixture: BusFixture;

@@ -6,14 +6,14 @@ import { fileURLToPath } from 'node:url';
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 
-import { bodyOf } from '../../../src/base/core/body.ts';
-import { BusFixture, serve } from '../../support/bus-fixture.ts';
-import { ExchangePlayer, fillBytes, type RecordedExchange } from '../../support/exchange.ts';
-import { startNats, type TestNats } from '../../support/nats-server.ts';
-import { ObjectBench } from '../../support/object-bench.ts';
-import { benchOn } from '../../support/service-bench.ts';
+import { bodyOf } from '../../../../src/base/core/body.ts';
+import { BusFixture, serve } from '../../../support/bus-fixture.ts';
+import { ExchangePlayer, fillBytes, type RecordedExchange } from '../../../support/exchange.ts';
+import { startNats, type TestNats } from '../../../support/nats-server.ts';
+import { ObjectBench } from '../../../support/object-bench.ts';
+import { benchOn } from '../../../support/service-bench.ts';
 
-const DIRECTORY = fileURLToPath(new URL('../../../subjects/exchanges/', import.meta.url));
+const DIRECTORY = fileURLToPath(new URL('../../../../subjects/exchanges/', import.meta.url));
 const names = (await readdir(DIRECTORY)).filter((name) => name.endsWith('.json'));
 const OPERATIONS = ['PutObject', 'GetObject', 'HeadObject', 'DeleteObject'] as const;
 
