@@ -6,20 +6,25 @@ SECONDS ?= 300
 # RELEASE=dist/release makes test-package and test-image take the files of a release instead of building any.
 RELEASE ?=
 PACKAGES := $(or $(RELEASE),dist/packages)
-# The folders that `make test` leaves to `make test-long`. CI runs both.
-LONG_TESTS := 'test/(cluster|faults|kubernetes|simulation)/' 'test/.*/long/'
-# Lists the test files whose behaviour depends on the native core.
-CORE_TESTS := node dist/scripts/test/native-core-tests.js
+RUN_TESTS := node dist/scripts/test/run-tests.js
 NATS_CLI_VERSION := v0.5.0
 # Scripts of package.json that can run side by side, the longest first.
-CHECKS := $(addprefix check-,format rust-and-shell lint layers asyncapi dead contracts compatibility site prose)
+CHECKS := $(addprefix check-,format rust-and-shell lint layers asyncapi dead contracts compatibility site prose tests)
 
 .DEFAULT_GOAL := help
-.PHONY: help compile build dev test-tools nats-cli test test-long test-without-core test-long-without-core test-faults test-growth test-site test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit docs certs bench bench-overload bench-disk-space bench-perturbation clean \
+.PHONY: help compile build dev test-servers test-tools shipped-programs nats-cli test test-all test-durations test-long test-without-core test-long-without-core test-faults test-growth test-site test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit docs certs bench bench-overload bench-disk-space bench-perturbation clean \
 	release package test-package image test-image docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
-help: ## show this
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+EVERYDAY := dev test check test-all build docs
+
+help:
+	@awk -F ':.*## ' -v everyday='$(EVERYDAY)' ' \
+		function show(name) { printf "  make %-19s %s\n", name, about[name]; delete about[name] } \
+		/^[a-z-]+:.*## / { about[$$1] = $$2; all[++count] = $$1 } \
+		END { \
+			print "Every day:"; for (at = 1; at <= split(everyday, first, " "); at++) show(first[at]); \
+			print "\nOther targets:"; for (at = 1; at <= count; at++) if (all[at] in about) show(all[at]) \
+		}' $(MAKEFILE_LIST)
 
 # npm would warn that @nats-io/nuid asks for Node.js 22, although it runs on 20, and list the install scripts.
 $(NODE_MODULES): package-lock.json
@@ -36,10 +41,15 @@ build: compile ## compile to dist/ and make bin/s3d and bin/predastore
 dev: build ## run a cluster (CLUSTER=3node) until Ctrl-C
 	@exec ./bin/predastore dev $(CLUSTER)
 
-test-tools: build
+test-servers: build
 	@node dist/scripts/fetch-nats-server.js
-	@./scripts/test/fetch-test-clients.sh
 	@node dist/scripts/build/build-native.js
+
+test-tools: test-servers ## install the clients, browsers and servers that integration and cluster tests run
+	@./scripts/test/fetch-test-clients.sh
+
+shipped-programs: compile
+	@node dist/scripts/test/fetch-shipped-programs.js
 
 # Only long tests use it. It compiles for minutes, even without optimization.
 nats-cli:
@@ -47,19 +57,23 @@ nats-cli:
 		GOBIN='$(CURDIR)/.cache/bin' go install -gcflags='github.com/...=-N -l -dwarf=false' -ldflags='-s -w' \
 			github.com/nats-io/natscli/nats@$(NATS_CLI_VERSION) || echo 'the nats CLI could not be built (it needs Go 1.26)' >&2
 
-test: test-tools ## the quick tests, against real servers and clients
-	npm test -- --testPathIgnorePatterns $(LONG_TESTS)
+test: test-servers ## the deterministic tests and one real cluster, in under 3 minutes
+	@$(RUN_TESTS) quick
 
-test-long: test-tools nats-cli ## the other tests: clusters, faults, simulations and every folder named long
-	npm test -- $(LONG_TESTS) --testPathIgnorePatterns request-budgets
-	npm test -- request-budgets
+test-all: test-tools nats-cli shipped-programs ## every test, with and without the core, and new seeds; MINUTES=20 runs the next part
+	@$(RUN_TESTS) all $(MINUTES)
+
+test-durations: compile ## update test/durations.json from the results of test-all
+	@$(RUN_TESTS) record-durations
+
+test-long: test-tools nats-cli ## every test file that `make test` leaves out, once
+	@$(RUN_TESTS) others
 
 test-long-without-core: test-tools
-	files=$$($(CORE_TESTS) | grep -E $(addprefix -e ,$(LONG_TESTS))) && PREDASTORE_NATIVE=off npm test -- --runTestsByPath $$files
+	@$(RUN_TESTS) others-without-core
 
-test-without-core: build ## the tests that depend on the native core, with its TypeScript fallbacks
-	@node dist/scripts/fetch-nats-server.js
-	files=$$($(CORE_TESTS)) && PREDASTORE_NATIVE=off npm test -- --runTestsByPath $$files
+test-without-core: test-servers ## the tests that depend on the native core, with its TypeScript fallbacks
+	@$(RUN_TESTS) without-core
 
 test-faults: build ## real clusters under faults for SECONDS (300) each; SEED=... repeats a schedule
 	@node dist/scripts/fetch-nats-server.js
@@ -94,7 +108,7 @@ simulate: $(NODE_MODULES) ## simulate whole clusters from new seeds for SECONDS 
 test-sanitized: build ## the tests of the native core under AddressSanitizer, RUNS (500) fuzzed connections; wants Rust nightly
 	FUZZ_RUNS=$(or $(RUNS),500) FUZZ_SEED=$(SEED) ./scripts/test/test-sanitized.sh
 
-check: compile ## format, contracts, types, lint, layers, dead code, prose, the manual's site, commit subjects, Rust and shell
+check: compile ## types, format, lint, import rules, contracts, dead code, prose, the manual's site and commit subjects
 	@$(MAKE) --no-print-directory --keep-going --jobs 2 $(CHECKS)
 	npm run --silent check:commits
 
@@ -104,7 +118,7 @@ $(CHECKS): check-%:
 audit: compile ## known vulnerabilities of the npm, Rust and Go dependencies; ARGS='--waive npm' excuses one that cannot run
 	node dist/scripts/release/audit.js $(ARGS)
 
-preflight: check test test-long audit ## what a commit should pass
+preflight: check test test-long audit ## check, every test file once, and audit
 
 docs: build ## the manual as a static site with search, in dist/site; fetches mdBook with micromamba or cargo
 	@node dist/scripts/docs/build-site.js

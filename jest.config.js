@@ -1,4 +1,4 @@
-// One suite for everything: `npm test` runs it all, `npm test -- test/unit` one kind.
+// One configuration for every tier: `npm test -- test/unit/s3` runs one folder.
 // ESM through SWC; relative imports carry the .ts extension, as Node's own type stripping wants them.
 
 import { randomUUID } from 'node:crypto';
@@ -61,8 +61,8 @@ export default {
   // It only ends a test that hangs. It is longer than the limit of `until`, whose error names the cause.
   testTimeout: 90_000,
   testSequencer: '<rootDir>/test/support/longest-first.js',
-  // For two cores: many tests spend half of their time waiting.
-  maxWorkers: 4,
+  // One for each of two cores. With more, the timeouts of real servers end while they wait for a core.
+  maxWorkers: 2,
   // A worker keeps the modules of all files that it ran, and its collector goes through them again and again.
   workerIdleMemoryLimit: '500MB',
   // With the default of half a second, Jest warns of leaks when a worker merely ends slowly.

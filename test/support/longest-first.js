@@ -1,32 +1,20 @@
-// Orders the test files by folder, the longest first, so that no worker ends long before the others. Jest
-// itself knows durations only from an earlier run. The files that share a cluster also run at the same time.
+// Orders the test files by their committed durations, the longest first, so that no worker ends long before
+// the other. Jest itself knows durations only from an earlier run.
 
+import { readFileSync } from 'node:fs';
+import { relative } from 'node:path';
 import Sequencer from '@jest/test-sequencer';
 
-const ORDER = [
-  /\/test\/end-to-end\//,
-  /\/test\/(simulation\/cluster\/long|faults\/cluster|cluster\/recovery)\//,
-  /\/test\/(cluster|faults|simulation|.*\/long)\//,
-  /\/test\/integration\//,
-];
-/** These files start clusters of their own, and often wait for them. Most others compute. */
-const CLUSTERS = /\/test\/(faults\/)?cluster\//;
+const DURATIONS = JSON.parse(readFileSync(new URL('../durations.json', import.meta.url), 'utf8'));
 
-function rankOf({ path }) {
-  const rank = ORDER.findIndex((folder) => folder.test(path));
-  return rank < 0 ? ORDER.length : rank;
+function rankOf({ path, context }) {
+  const file = relative(context.config.rootDir, path);
+  // These files share a cluster, which ends when none of them runs.
+  return file.startsWith('test/end-to-end/') ? Number.MAX_SAFE_INTEGER : (DURATIONS[file] ?? 0);
 }
 
 export default class LongestFirst extends Sequencer {
-  /** Within a rank, the files that failed or took longest the last time stay in front. */
   sort(tests) {
-    const sorted = super.sort(tests).sort((one, other) => rankOf(one) - rankOf(other));
-    const clusters = sorted.filter(({ path }) => CLUSTERS.test(path));
-    const others = sorted.filter(({ path }) => !CLUSTERS.test(path));
-    // The two kinds alternate, so that the cores have work while a cluster waits.
-    const alternating = others.flatMap((test) =>
-      rankOf(test) === 0 ? test : [test, ...clusters.splice(0, 1)],
-    );
-    return [...alternating, ...clusters];
+    return super.sort(tests).sort((one, other) => rankOf(other) - rankOf(one));
   }
 }

@@ -1,0 +1,112 @@
+// `make test-all`: every test as shipped, the tests of the fallbacks, and new seeds.
+//
+// Each result is appended to a log of the current sources, so a later call runs only the remaining files. A
+// file that has failed is not tried again, because a second try would hide an unreliable test.
+
+import { createHash, randomInt } from 'node:crypto';
+import { appendFileSync, mkdirSync, readFileSync } from 'node:fs';
+import { delimiter, join, resolve } from 'node:path';
+import { run } from '../../package/tools.ts';
+import { DURATIONS_FILE, readDurations, secondsOf, writeDurations } from './durations.ts';
+import { dependingOnCore } from './imports.ts';
+import { readLog, runFiles, runProgram } from './run-files.ts';
+import { filesOf, tierOf } from './tiers.ts';
+
+/** fetch-shipped-programs.ts puts the pinned programs there. */
+const SHIPPED_PATH = `${resolve('.cache/shipped')}${delimiter}${process.env['PATH'] ?? ''}`;
+const WORKERS = 2;
+/** Stands in the log for the search of the simulation, which is not a test file. */
+const SEARCH = 'make-simulate';
+const SEARCH_SECONDS = 300;
+/** The files of `make test` have no committed durations. */
+const QUICK_FILE_SECONDS = 1;
+
+interface Pass {
+  readonly name: string;
+  readonly files: readonly string[];
+  readonly variables: NodeJS.ProcessEnv;
+}
+
+function passes(): readonly Pass[] {
+  const shipped = { PATH: SHIPPED_PATH, TEST_AS_SHIPPED: '1' };
+  const seeded = filesOf('quick').filter((file) => /^test\/(property|fuzz)\//.test(file));
+  return [
+    { name: 'shipped', files: filesOf('long', 'simulation', 'integration', 'quick'), variables: shipped },
+    {
+      name: 'new-seeds',
+      files: [...seeded, SEARCH],
+      variables: { ...shipped, FUZZ_SEED: String(randomInt(2 ** 31)) },
+    },
+    {
+      name: 'without-core',
+      files: [...filesOf('quick', 'integration'), ...dependingOnCore(filesOf('long', 'simulation'))],
+      variables: { PREDASTORE_NATIVE: 'off' },
+    },
+  ];
+}
+
+/** Names the commit and the uncommitted changes. New durations do not outdate any result. */
+function logDirectory(): string {
+  const hash = createHash('sha256').update(run('git', ['diff', 'HEAD', '--', `:!${DURATIONS_FILE}`]));
+  for (const file of run('git', ['ls-files', '-z', '--others', '--exclude-standard']).split('\0'))
+    if (file !== '') hash.update(file).update(readFileSync(file));
+  const commit = run('git', ['rev-parse', '--short=9', 'HEAD']).trim();
+  return resolve('.cache/test-all', `${commit}-${hash.digest('hex').slice(0, 8)}`);
+}
+
+function remainingOf({ files }: Pass, log: string): string[] {
+  const done = new Set(readLog(log).map(({ file }) => file));
+  return files.filter((file) => !done.has(file));
+}
+
+/** Returns false if Jest has failed, which it can also do without a failed file. */
+function runPart({ name, variables }: Pass, part: readonly string[], log: string): boolean {
+  const seed = variables['FUZZ_SEED'];
+  console.log(`Pass ${name}: ${part.length} files${seed === undefined ? '' : `, FUZZ_SEED=${seed}`}`);
+  // The code caches of the programs belong to one version of Node.js.
+  if (!runProgram(['npm', 'run', '--silent', 'build'], variables)) return false;
+  const files = part.filter((file) => file !== SEARCH);
+  const hasPassed = runFiles(files, { ...variables, TEST_FILE_LOG: log });
+  if (part.includes(SEARCH)) {
+    const isClean = runProgram(['make', 'simulate', `SECONDS=${SEARCH_SECONDS}`], variables);
+    appendFileSync(log, `${SEARCH_SECONDS} 0 ${SEARCH} ${isClean ? 'passed' : 'failed'}\n`);
+  }
+  return hasPassed;
+}
+
+/** Runs the next files that fit into `minutes`, and returns whether nothing has failed so far. */
+export function runAll(minutes: number): boolean {
+  const directory = logDirectory();
+  mkdirSync(directory, { recursive: true });
+  const durations = { ...readDurations(), [SEARCH]: SEARCH_SECONDS * WORKERS };
+  let [leftSeconds, remaining, hasPassed] = [minutes * 60 * WORKERS, 0, true];
+  const failures: string[] = [];
+  for (const pass of passes()) {
+    const log = join(directory, pass.name);
+    const part: string[] = [];
+    for (const file of remainingOf(pass, log)) {
+      if (leftSeconds > 0) part.push(file);
+      leftSeconds -= tierOf(file) === 'quick' ? QUICK_FILE_SECONDS : secondsOf([file], durations);
+    }
+    if (part.length > 0 && !runPart(pass, part, log)) hasPassed = false;
+    remaining += remainingOf(pass, log).length;
+    for (const result of readLog(log)) if (!result.hasPassed) failures.push(`${result.file} (${pass.name})`);
+  }
+  for (const failure of failures) console.log(`FAILED: ${failure}`);
+  console.log(
+    remaining > 0
+      ? `NOT COMPLETE: ${remaining} files remain. Run "make test-all" again to continue.`
+      : `All files have run, and ${failures.length} have failed. Remove ${directory} to begin again.`,
+  );
+  return hasPassed && failures.length === 0;
+}
+
+/** Takes the durations from a log of the shipped tests, and drops those of files that no longer exist. */
+export function recordDurations(log = join(logDirectory(), 'shipped')): void {
+  const results = readLog(log).filter(({ hasPassed }) => hasPassed);
+  if (results.length === 0) throw new Error(`${log} has no results. Run "make test-all" first.`);
+  const measured = results.map(({ file, seconds }): [string, number] => [file, Math.ceil(seconds)]);
+  const files = new Set(filesOf('long', 'simulation', 'integration'));
+  const entries = [...Object.entries(readDurations()), ...measured];
+  writeDurations(Object.fromEntries(entries.filter(([file]) => files.has(file))));
+}
