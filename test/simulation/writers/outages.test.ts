@@ -7,7 +7,7 @@ const { Cluster, KEPT_MESSAGES } = await import('./cluster.ts');
 const { SCENARIOS } = await import('./scenarios.ts');
 const { ViewFollower } = await import('../../../src/metadata/recovery/view-follower.ts');
 const { StreamClient } = await import('../../../src/net/bus/jetstream/stream-client.ts');
-const { someObject } = await import('../../support/metadata-planes.ts');
+const { someObject } = await import('../../support/sample-records.ts');
 
 const KEY = { bucketId: 'bucket', key: 'key' };
 const [OURS, THEIRS] = [someObject({ etag: 'ours' }), someObject({ etag: 'theirs' })];
