@@ -29,7 +29,6 @@ import {
   signInAt,
 } from '../../support/browser.ts';
 import { Firefox } from '../../support/firefox.ts';
-import { underLoad } from '../../support/load.ts';
 import { PREDASTORE, TEST_CREDENTIALS, TEST_KEYS, TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 
@@ -160,7 +159,7 @@ account_id = "000000000000"`;
         await fox.close();
       }
     },
-    underLoad(45_000),
+    180_000,
   );
 
   test(

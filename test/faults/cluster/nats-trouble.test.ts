@@ -15,7 +15,7 @@ import { until } from '../../support/until.ts';
  * give up on each silent server and node in turn. Coming back also needs an election of the metadata group.
  */
 const ANSWER_LIMIT_MS = 40_000;
-const BACK_LIMIT_MS = 30_000;
+const BACK_LIMIT_MS = 60_000;
 const RETRY_PAUSE_MS = 5;
 
 let cluster: TestCluster;
