@@ -9,7 +9,7 @@ import type { ObjectContext } from '../../src/objects/object-context.ts';
 import type { GetRequest, PutOutcome } from '../../src/objects/object-store.ts';
 import { createObjectStore } from '../../src/objects/stored-objects.ts';
 import { createMultipartStore } from '../../src/objects/multipart/stored-uploads.ts';
-import { systemClock, type Clock } from '../../src/base/platform/clock.ts';
+import type { Clock } from '../../src/base/platform/clock.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
 import { createErasureCode } from '../../src/storage/shards/erasure/reed-solomon.ts';
@@ -18,6 +18,7 @@ import { MemoryMetadata } from './memory-metadata.ts';
 import { MemoryShards } from './memory-shards.ts';
 import { someBucket } from './sample-records.ts';
 import { timeOf } from './open-gate.ts';
+import { clockWithoutTimeouts } from './test-clock.ts';
 
 const LIMIT_BYTES = 100_000_000;
 
@@ -31,7 +32,7 @@ export class ObjectBench {
   readonly signal = new AbortController().signal;
   #requests = 0;
 
-  constructor(clock: Clock = systemClock, bucket = 'photos') {
+  constructor(clock: Clock = clockWithoutTimeouts(), bucket = 'photos') {
     const ring = ringWith([1, 2, 3]);
     this.context = {
       self: nodeId(1),

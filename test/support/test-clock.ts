@@ -1,6 +1,6 @@
 // The clock of tests. By default its time and its timers stand still until the test moves them.
 
-import { systemClock, type Clock, type Timer } from '../../src/base/platform/clock.ts';
+import { nextTurn, systemClock, type Clock, type Timer } from '../../src/base/platform/clock.ts';
 
 interface Alarm {
   readonly atMs: number;
@@ -88,6 +88,20 @@ export class TestClock implements Clock {
     }
     return first;
   }
+}
+
+/**
+ * For tests that are not about time. No timeout ends, however slow the machine is. A sleep ends after one turn
+ * of the event loop, and only sleeps move the monotonic time. The date is real.
+ */
+export function clockWithoutTimeouts(): Clock {
+  let sleptMs = 0;
+  return {
+    nowMs: () => systemClock.nowMs(),
+    monotonicMs: () => sleptMs,
+    after: () => ({ cancel: () => undefined }),
+    sleep: (delayMs) => nextTurn().then(() => void (sleptMs += delayMs)),
+  };
 }
 
 /** Lets promises and immediate I/O callbacks run. */

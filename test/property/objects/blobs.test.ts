@@ -15,10 +15,11 @@ import type { BlobContext } from '../../../src/objects/object-context.ts';
 import { openBlob } from '../../../src/objects/read/read-blob.ts';
 import { WriteRoom } from '../../../src/storage/placement/write-room.ts';
 import { writeBlob, type WrittenBlob } from '../../../src/objects/write/write-blob.ts';
+import { nextTurn } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { createErasureCode } from '../../../src/storage/shards/erasure/reed-solomon.ts';
-import { TestClock } from '../../support/test-clock.ts';
+import { clockWithoutTimeouts, TestClock } from '../../support/test-clock.ts';
 import { MemoryShards } from '../../support/memory-shards.ts';
 import { wantedLayout } from '../../../src/storage/placement/wanted-layout.ts';
 import { ringWith, rulesWith } from '../../support/placement.ts';
@@ -29,13 +30,18 @@ function contextOf(shards: MemoryShards, k: number, m: number, floor = k): BlobC
     self: nodeId(1),
     rules: rulesWith({ k, m, floor }),
     ring: ringWith([...shards.stored.keys()]),
-    bodyTurns: new BodyTurns(new TestClock({ speed: 100 })),
+    bodyTurns: new BodyTurns(clockWithoutTimeouts()),
     erasureCode: createErasureCode,
     shards,
-    clock: new TestClock({ speed: 100 }),
+    clock: clockWithoutTimeouts(),
     random: systemRandom,
     logger: silentLogger,
   };
+}
+
+/** For nodes that stall, which only a timeout ends. A timeout that ends early costs only a further read. */
+function timedContextOf(shards: MemoryShards, k: number, m: number): BlobContext {
+  return { ...contextOf(shards, k, m), clock: new TestClock({ speed: 100 }) };
 }
 
 function write(context: BlobContext, body: IncomingBody): Promise<WrittenBlob> {
@@ -111,7 +117,7 @@ describe('a blob', () => {
     await fc.assert(
       fc.asyncProperty(cases, async ({ coding: [k = 1, m = 0], size, after, seed }) => {
         const shards = new MemoryShards(k + m, 1 + (seed % (k + m)));
-        const context = contextOf(shards, k, m);
+        const context = timedContextOf(shards, k, m);
         const bytes = randomBytes(size);
         const written = await write(context, bodyOf(bytes));
         for (let lost = 0; lost < m; lost += 1) {
@@ -126,7 +132,7 @@ describe('a blob', () => {
 
   test('that is closed while it waits for a shard opens no other shard', async () => {
     const shards = new MemoryShards(3);
-    const context = contextOf(shards, 2, 1);
+    const context = timedContextOf(shards, 2, 1);
     const written = await write(context, bodyOf(randomBytes(500_000)));
     for (const node of [1, 2, 3]) shards.fault(node, { stallsReadAfterBytes: 0 });
     const opened = await openBlob(context, written.blob, { start: 0, end: 500_000 });
@@ -155,7 +161,7 @@ describe('a blob', () => {
     await fc.assert(
       fc.asyncProperty(cases, async ({ coding: [k = 1, m = 0], size, fault, seed }) => {
         const shards = new MemoryShards(k + m, 1 + (seed % (k + m)));
-        const context = contextOf(shards, k, m);
+        const context = timedContextOf(shards, k, m);
         for (let lost = 0; lost < m; lost += 1) shards.fault(1 + ((seed + lost) % (k + m)), fault);
         const bytes = randomBytes(size);
         const written = await write(context, bodyOf(bytes));
@@ -188,7 +194,7 @@ describe('a blob', () => {
       code: 'shards-unavailable',
     });
     shards.faults.clear();
-    await new Promise((resolve) => setTimeout(resolve, 10));
+    await nextTurn();
     expect(shards.shardCount()).toBe(0);
   });
 
@@ -198,7 +204,7 @@ describe('a blob', () => {
     shards.fault(2, { losesAnswer: true });
     const written = write(contextOf(shards, 3, 2, 4), bodyOf(randomBytes(300_000)));
     await expect(written).rejects.toMatchObject({ code: 'shards-unavailable' });
-    await new Promise((resolve) => setTimeout(resolve, 10));
+    await nextTurn();
     expect(shards.shardCount()).toBe(0);
   });
 
@@ -211,7 +217,7 @@ describe('a blob', () => {
     const body = { ...bodyOf(bytes), lengthBytes: bytes.length - difference };
     const outcome = await write(contextOf(shards, 2, 1), body).catch(errorCodeOf);
     expect(outcome).toBe(code);
-    await new Promise((resolve) => setTimeout(resolve, 10));
+    await nextTurn();
     expect(shards.shardCount()).toBe(0);
   });
 
@@ -294,7 +300,7 @@ describe('a small blob', () => {
   test('lists the shard of a node that stalls as missing', async () => {
     const shards = new MemoryShards(3);
     shards.fault(2, { stallsCommit: true });
-    const { blob } = await write(contextOf(shards, 2, 1), bodyOf(randomBytes(60_000)));
+    const { blob } = await write(timedContextOf(shards, 2, 1), bodyOf(randomBytes(60_000)));
     expect(blob.missing).toEqual([blob.nodes.indexOf(nodeId(2))]);
   });
 

@@ -4,7 +4,7 @@
 import { expect, test } from '@jest/globals';
 import { sumOf } from '../../../src/base/core/amounts.ts';
 import { errorCodeOf, PredastoreError } from '../../../src/base/core/errors.ts';
-import { nextTurn, systemClock } from '../../../src/base/platform/clock.ts';
+import { nextTurn } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { capacityOf } from '../../../src/cluster/health/capacity.ts';
 import { BlobShards } from '../../../src/objects/write/blob-shards.ts';
@@ -15,6 +15,7 @@ import { Pool } from '../../../src/storage/placement/pool.ts';
 import { movesOf } from '../../../src/storage/placement/shard-moves.ts';
 import { WriteRoom } from '../../../src/storage/placement/write-room.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
+import { clockWithoutTimeouts } from '../../support/test-clock.ts';
 
 const SHARD_BYTES = 65_536;
 const FULL_FRACTION = 0.05;
@@ -76,7 +77,7 @@ function clusterOf(shapes, code, random) {
     hasHungDisk: () => false,
     putSmall,
   };
-  const context = { self: 1, ring, room, shards, random, clock: systemClock };
+  const context = { self: 1, ring, room, shards, random, clock: clockWithoutTimeouts() };
   const write = async () => {
     const name = { bucket: 'b', key: `${(writes += 1)}`, layout: { ...code, floor: code.k } };
     const blob = new BlobShards(context, name, {

@@ -8,8 +8,8 @@ import { BodyReceiver } from '../../../src/net/bus/body/body-receiver.ts';
 import { HEADER } from '../../../src/net/bus/rpc/envelope.ts';
 import { S3Error } from '../../../src/contracts/s3-errors.ts';
 import { PredastoreError } from '../../../src/base/core/errors.ts';
-import { systemClock } from '../../../src/base/platform/clock.ts';
 import { Wrong, type FuzzTarget } from './target.ts';
+import { clockWithoutTimeouts } from '../test-clock.ts';
 
 const LENGTH_BYTES = 40;
 const SHAPE = { chunkBytes: 32, windowChunks: 4 };
@@ -23,7 +23,12 @@ const frame = (kind: (typeof KINDS)[number], payload: string | Buffer): Buffer =
 const chunks = [frame('chunk', Buffer.alloc(30, 1)), frame('chunk', Buffer.alloc(10, 2))];
 
 async function receive(input: Buffer): Promise<void> {
-  const link = { clock: systemClock, add: () => 'data', remove() {}, publish() {} } as unknown as BulkLink;
+  const link = {
+    clock: clockWithoutTimeouts(),
+    add: () => 'data',
+    remove() {},
+    publish() {},
+  } as unknown as BulkLink;
   const options = { link, ack: 'ack', lengthBytes: LENGTH_BYTES, shape: SHAPE, ownerFinishes: false };
   const receiver = new BodyReceiver({ ...options, onClose() {} });
   const reading = read(receiver);

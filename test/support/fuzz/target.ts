@@ -33,8 +33,13 @@ export interface FuzzTally {
   readonly slowestMs: number;
 }
 
-/** Above this, an input of less than 100 KB is too expensive (the machine may be slow, the bound is wide). */
+/** Above this CPU time, an input of less than 100 KB is too expensive. A busy machine does not add to it. */
 const SLOW_MS = 1_500;
+
+function cpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
+}
 
 /** Runs inputs until `isOver`; the n-th run of a seed is always the same. */
 export async function fuzz(
@@ -48,9 +53,9 @@ export async function fuzz(
     const seed = `${plan.seed}/${target.name}/${runs}`;
     const chance = new SeededChance(seed);
     const input = runs < inputs.length ? inputs[runs]! : mutated(inputs, chance);
-    const beganMs = performance.now();
+    const beganMs = cpuMs();
     const problem = await problemWith(target, input, chance);
-    const tookMs = performance.now() - beganMs;
+    const tookMs = cpuMs() - beganMs;
     slowestMs = Math.max(slowestMs, tookMs);
     if (problem === 'parsed') parsed += 1;
     const slow = tookMs > SLOW_MS && (await isSlowAgain(target, input, chance));
@@ -74,9 +79,9 @@ export async function problemWith(target: FuzzTarget, input: Buffer, chance: See
 }
 
 async function isSlowAgain(target: FuzzTarget, input: Buffer, chance: SeededChance): Promise<boolean> {
-  const beganMs = performance.now();
+  const beganMs = cpuMs();
   await problemWith(target, input, chance);
-  return performance.now() - beganMs > SLOW_MS;
+  return cpuMs() - beganMs > SLOW_MS;
 }
 
 /** A typed error that says what is wrong with the input, or that the data cannot be read. */

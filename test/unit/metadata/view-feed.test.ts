@@ -3,12 +3,12 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { RECENT_OBJECT_RECORDS_BYTES_MAX } from '../../../src/base/core/limits.ts';
 import { objectSubject } from '../../../src/metadata/subjects.ts';
-import { systemClock } from '../../../src/base/platform/clock.ts';
 import { ModelFeed } from '../../support/model-feed.ts';
+import { clockWithoutTimeouts } from '../../support/test-clock.ts';
 
 let model;
 beforeEach(() => {
-  model = new ModelFeed(systemClock);
+  model = new ModelFeed(clockWithoutTimeouts());
 });
 afterEach(() => model.feed.close());
 

@@ -1,13 +1,17 @@
-import { expect, test } from '@jest/globals';
+import { beforeEach, expect, test } from '@jest/globals';
 import { RunningParts } from '../../../src/node/running-parts.ts';
-import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
-import { underLoad } from '../../support/load.ts';
+import { TestClock } from '../../support/test-clock.ts';
 
 const never = (): Promise<void> => new Promise(() => {});
 
+let clock;
+beforeEach(() => {
+  clock = new TestClock();
+});
+
 test('parts stop in the reverse order, each once, however often stop is called', async () => {
-  const parts = new RunningParts(systemClock, silentLogger);
+  const parts = new RunningParts(clock, silentLogger);
   const stopped: string[] = [];
   for (const name of ['first', 'second', 'third']) {
     await parts.start(
@@ -22,7 +26,7 @@ test('parts stop in the reverse order, each once, however often stop is called',
 });
 
 test('a part that fails or hangs takes no longer than the timeout, and the others are still stopped', async () => {
-  const parts = new RunningParts(systemClock, silentLogger);
+  const parts = new RunningParts(clock, silentLogger);
   let stopped = false;
   await parts.start(
     'bottom',
@@ -35,34 +39,32 @@ test('a part that fails or hangs takes no longer than the timeout, and the other
     () => Promise.reject(new Error('no')),
   );
   await parts.start('hanging', () => {}, never);
-  const before = performance.now();
-  await parts.stop(200);
-  expect(performance.now() - before).toBeLessThan(underLoad(2_000));
+  await Promise.all([parts.stop(200), clock.advance(200)]);
   expect(stopped).toBe(true);
 });
 
 test('a part with a watchdog takes the time it needs, without shortening that of the others', async () => {
-  const parts = new RunningParts(systemClock, silentLogger);
+  const parts = new RunningParts(clock, silentLogger);
   const stopped: string[] = [];
   const stopAfter = (name: string, ms: number) => async () => {
-    await systemClock.sleep(ms);
+    await clock.sleep(ms);
     stopped.push(name);
   };
   await parts.start('bottom', () => {}, stopAfter('bottom', 50));
   await parts.start('slow', () => {}, stopAfter('slow', 500), { hasWatchdog: true });
-  await parts.stop(400);
+  await Promise.all([parts.stop(400), clock.advance(550)]);
   expect(stopped).toEqual(['slow', 'bottom']);
 });
 
 test('a complete stop waits for a part that has missed the deadline', async () => {
-  const parts = new RunningParts(systemClock, silentLogger);
+  const parts = new RunningParts(clock, silentLogger);
   let isClosed = false;
   await parts.start(
     'late',
     () => {},
     async () => {
       await parts.stop(1);
-      await systemClock.sleep(20);
+      await clock.sleep(20);
       isClosed = true;
     },
   );
@@ -71,12 +73,13 @@ test('a complete stop waits for a part that has missed the deadline', async () =
     () => {},
     () => Promise.resolve(),
   );
-  await parts.stopCompletely(1);
-  expect(isClosed).toBe(true);
+  const wasClosed = parts.stopCompletely(1).then(() => isClosed);
+  await clock.advance(100);
+  expect(await wasClosed).toBe(true);
 });
 
 test('nothing is started once stopping has begun', async () => {
-  const parts = new RunningParts(systemClock, silentLogger);
+  const parts = new RunningParts(clock, silentLogger);
   await parts.stop(100);
   await expect(parts.start('late', () => {})).rejects.toMatchObject({ code: 'store-closed' });
 });

@@ -6,13 +6,14 @@ import { bodyOf } from '../../../src/base/core/body.ts';
 import { BodyTurns } from '../../../src/objects/body-turns.ts';
 import { openBlob } from '../../../src/objects/read/read-blob.ts';
 import { writeBlob } from '../../../src/objects/write/write-blob.ts';
-import { nextTurn, systemClock } from '../../../src/base/platform/clock.ts';
+import { nextTurn } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { createErasureCode } from '../../../src/storage/shards/erasure/reed-solomon.ts';
 import { MemoryShards } from '../../support/memory-shards.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { ringWith } from '../../support/placement.ts';
+import { clockWithoutTimeouts } from '../../support/test-clock.ts';
 
 const KIB = 1024;
 const LONG = 4096 * KIB;
@@ -81,7 +82,7 @@ test('a blob is written and read with a yield after each chunk', async () => {
   const context = {
     ...{ self: 1, ring: ringWith([1, 2, 3]), erasureCode: createErasureCode },
     ...{ shards: new MemoryShards(3), bodyTurns: { begin }, random: systemRandom, logger: silentLogger },
-    clock: { monotonicMs: () => 0, nowMs: () => 0, after: (...what) => systemClock.after(...what) },
+    clock: clockWithoutTimeouts(),
   };
   const bytes = randomBytes(LONG);
   const layout = { k: 2, m: 1, floor: 2 };

@@ -6,7 +6,7 @@ import { describe, expect, test } from '@jest/globals';
 import { bodyOf } from '../../../src/base/core/body.ts';
 import { PredastoreError } from '../../../src/base/core/errors.ts';
 import { composeWriteId } from '../../../src/base/core/ids.ts';
-import { nextTurn, systemClock } from '../../../src/base/platform/clock.ts';
+import { nextTurn } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { runInSlices } from '../../../src/base/platform/steps.ts';
 import { WriteRoom } from '../../../src/storage/placement/write-room.ts';
@@ -24,6 +24,7 @@ import { PoolSpace } from '../../../src/storage/placement/pool-space.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { StatusCache } from '../../../src/cluster/health/status-cache.ts';
 import { Pool } from '../../../src/storage/placement/pool.ts';
+import { clockWithoutTimeouts } from '../../support/test-clock.ts';
 
 const HASHES = Array.from({ length: 100 }, (_, n) => createHash('sha256').update(`${n}`).digest());
 const GB = 1e9;
@@ -156,7 +157,7 @@ describe('the ring of a kind', () => {
     const check = new DrainCheck(1, withDraining(ringOf(both, both, both), departure));
     check.add(blobOf(HASHES[0], 'ssd'));
     const ask = async () => ({ free_bytes: GB, capacity_bytes: 2 * GB, ...report });
-    await expect(check.requireFeasible(new StatusCache(ask, systemClock), 0.05)).rejects.toThrow(
+    await expect(check.requireFeasible(new StatusCache(ask, clockWithoutTimeouts()), 0.05)).rejects.toThrow(
       /Add a disk of the kind ssd/,
     );
   });

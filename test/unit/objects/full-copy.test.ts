@@ -10,7 +10,7 @@ import { decodeBucket, decodeNode, decodeObject } from '../../../src/metadata/re
 import { packRecord, unpackRecord } from '../../../src/metadata/rows/packed-record.ts';
 import { planRead } from '../../../src/objects/read/read-plan.ts';
 import { moved, movesOf } from '../../../src/storage/placement/shard-moves.ts';
-import { nextTurn, systemClock } from '../../../src/base/platform/clock.ts';
+import { nextTurn } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { runInSlices } from '../../../src/base/platform/steps.ts';
 import { StatusCache } from '../../../src/cluster/health/status-cache.ts';
@@ -18,6 +18,7 @@ import { BlobShards } from '../../../src/objects/write/blob-shards.ts';
 import { Pool } from '../../../src/storage/placement/pool.ts';
 import { wantedLayout } from '../../../src/storage/placement/wanted-layout.ts';
 import { rulesWith } from '../../support/placement.ts';
+import { clockWithoutTimeouts } from '../../support/test-clock.ts';
 
 const HASHES = Array.from({ length: 100 }, (_, n) => createHash('sha256').update(`${n}`).digest());
 
@@ -33,7 +34,7 @@ function writing(ring, { down = [], ...more } = {}) {
     isLeftOut: () => false,
     hasHungDisk: () => false,
   };
-  return { self: 1, ring, shards, clock: systemClock, ...more };
+  return { self: 1, ring, shards, clock: clockWithoutTimeouts(), ...more };
 }
 
 /** The nodes that take copy number `index` of some object. */
@@ -94,8 +95,8 @@ test.each([
   const parts = {
     ring: ringOf({}, {}, {}),
     config,
-    statuses: new StatusCache(ask, systemClock),
-    clock: systemClock,
+    statuses: new StatusCache(ask, clockWithoutTimeouts()),
+    clock: clockWithoutTimeouts(),
     logger: silentLogger,
   };
   const more = { room: new WriteRoom(parts) };

@@ -3,7 +3,7 @@
 import { expect, test } from '@jest/globals';
 import { bodyOf } from '../../../src/base/core/body.ts';
 import { errorCodeOf } from '../../../src/base/core/errors.ts';
-import { nextTurn, systemClock } from '../../../src/base/platform/clock.ts';
+import { nextTurn } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { BodyTurns } from '../../../src/objects/body-turns.ts';
@@ -13,6 +13,7 @@ import { Pool } from '../../../src/storage/placement/pool.ts';
 import { WriteRoom } from '../../../src/storage/placement/write-room.ts';
 import { createErasureCode } from '../../../src/storage/shards/erasure/reed-solomon.ts';
 import { MemoryShards } from '../../support/memory-shards.ts';
+import { clockWithoutTimeouts } from '../../support/test-clock.ts';
 
 const TWO_MACHINES = [{ disks: 2 }, { disks: 2 }];
 
@@ -31,13 +32,25 @@ function clusterOf(members, k: number) {
   });
   const ofAll = async () =>
     new Map(nodes.map((node) => [node.id, shards.condition(node.id) === 'up' ? statusOf(node) : undefined]));
-  const parts = { self: 1, ring, shards, random: systemRandom, logger: silentLogger, clock: systemClock };
+  const parts = {
+    self: 1,
+    ring,
+    shards,
+    random: systemRandom,
+    logger: silentLogger,
+    clock: clockWithoutTimeouts(),
+  };
   const room = new WriteRoom({
     ...parts,
     statuses: { ofAll },
     clock: { monotonicMs: () => state.nowMs, sleep: async (ms) => void (state.nowMs += ms) },
   });
-  const context = { ...parts, room, erasureCode: createErasureCode, bodyTurns: new BodyTurns(systemClock) };
+  const context = {
+    ...parts,
+    room,
+    erasureCode: createErasureCode,
+    bodyTurns: new BodyTurns(clockWithoutTimeouts()),
+  };
   const write = async (size = 60_000, afterMs = 31_000) => {
     state.nowMs += afterMs;
     const [body, { signal }] = [bodyOf(Buffer.alloc(size)), new AbortController()];

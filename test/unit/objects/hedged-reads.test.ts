@@ -1,8 +1,7 @@
 // A node that does not answer costs a read its hedge delay, not a timeout, and soon nothing at all; slow is not dead.
 
 import { beforeEach, describe, expect, test } from '@jest/globals';
-import { nodeId, type NodeId } from '../../../src/base/core/ids.ts';
-import { lagFree, systemClock } from '../../../src/base/platform/clock.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import { PeerLatency } from '../../../src/storage/shards/client/peer-latency.ts';
 import { testAdmission } from '../../support/admission.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
@@ -57,37 +56,33 @@ describe('the latency of a node', () => {
 describe('a node that hangs', () => {
   let bench: ObjectBench;
   let bytes: Buffer;
+  let clock: TestClock;
   beforeEach(async () => {
-    bench = new ObjectBench();
+    clock = new TestClock();
+    bench = new ObjectBench(clock);
     bytes = verifiableBytes(BYTES);
     await bench.put('key', bytes);
   });
 
-  function mostAsked(reads: readonly { readonly node: NodeId }[]): NodeId {
-    const times = (node: NodeId): number => reads.filter((read) => read.node === node).length;
-    return [...new Set(reads.map(({ node }) => node))].sort((one, other) => times(other) - times(one))[0]!;
-  }
-
-  async function timedRead(): Promise<number> {
-    const began = lagFree(systemClock).monotonicMs();
-    expect((await bench.read('key')).equals(bytes)).toBe(true);
-    return lagFree(systemClock).monotonicMs() - began;
+  /** The test hangs if the read needs more time than that. */
+  async function readWithin(limitMs: number): Promise<void> {
+    const [found] = await Promise.all([bench.read('key'), clock.advance(limitMs)]);
+    expect(found.equals(bytes)).toBe(true);
   }
 
   test('delays the first reads by the hedge delay and later ones not at all, and is used again when it answers', async () => {
-    for (let n = 0; n < 20; n += 1) await timedRead();
-    // The node of a data shard: on a busy machine even the first reads may have asked the parity as well.
-    const remote = mostAsked(bench.shards.reads.filter(({ node }) => !bench.shards.isLocal(node)));
+    for (let n = 0; n < 20; n += 1) await readWithin(0);
+    const remote = bench.shards.reads.find(({ node }) => !bench.shards.isLocal(node)).node;
     bench.shards.fault(remote, { stallsGet: true });
-    for (let n = 0; n < 3; n += 1) expect(await timedRead()).toBeLessThan(900);
-    bench.shards.pace(remote).takeTrial(performance.now());
+    for (let n = 0; n < 3; n += 1) await readWithin(250);
+    bench.shards.pace(remote).takeTrial(clock.monotonicMs());
     bench.shards.reads.length = 0;
-    for (let n = 0; n < 5; n += 1) await timedRead();
-    expect(bench.shards.reads.filter(({ node }) => node === remote).length).toBeLessThanOrEqual(1);
+    for (let n = 0; n < 5; n += 1) await readWithin(0);
+    expect(bench.shards.reads.filter(({ node }) => node === remote).length).toBe(0);
     bench.shards.fault(remote, {});
-    bench.shards.pace(remote).answered(1, performance.now());
+    bench.shards.pace(remote).answered(1, clock.monotonicMs());
     bench.shards.reads.length = 0;
-    await timedRead();
+    await readWithin(0);
     expect(bench.shards.reads.map(({ node }) => node)).toContain(remote);
   });
 
@@ -95,7 +90,7 @@ describe('a node that hangs', () => {
     bench.shards.fault(3, { down: true });
     const slow = bench.shards.pace(nodeId(2));
     for (let n = 0; n < 3; n += 1) slow.hedge(0);
-    await timedRead();
+    await readWithin(0);
   });
 });
 
@@ -117,14 +112,18 @@ describe('a short read whose shard does not answer', () => {
   });
 
   test.each(['bytes=100-4195', undefined])('is not reported as degraded (range %s)', async (range) => {
-    const { bench, admission } = await stalledBench(new TestClock({ speed: 1 }));
-    const outcome = await bench.objects.get({ ...bench.at('key'), conditions: {}, range, admission });
+    const clock = new TestClock();
+    const { bench, admission } = await stalledBench(clock);
+    const getting = bench.objects.get({ ...bench.at('key'), conditions: {}, range, admission });
+    const [outcome] = await Promise.all([getting, clock.advance(1_000)]);
     expect(outcome).toMatchObject({ kind: 'found', degradedShards: 0 });
   });
 
   test('is rebuilt after the stall timeout if the node has no hedges left', async () => {
-    const { pace, read, expected } = await stalledBench(new TestClock({ speed: 20 }));
+    const clock = new TestClock();
+    const { pace, read, expected } = await stalledBench(clock);
     pace.hedge = () => false;
-    expect(await read()).toEqual(expected);
+    const [found] = await Promise.all([read(), clock.advance(60_000)]);
+    expect(found).toEqual(expected);
   });
 });

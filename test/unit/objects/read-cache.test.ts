@@ -9,10 +9,10 @@ import { MemoryRelease } from '../../../src/net/admission/memory-release.ts';
 import { bodyOf, collect } from '../../../src/base/core/body.ts';
 import { CachedReads } from '../../../src/objects/read/cache/cached-reads.ts';
 import { FragmentCache } from '../../../src/objects/read/cache/fragment-cache.ts';
-import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../src/base/platform/metrics.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
+import { clockWithoutTimeouts } from '../../support/test-clock.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -34,7 +34,7 @@ class CacheBench extends ObjectBench {
     const options = { cache: this.cache, metrics, isCongested: () => this.isCongested };
     this.context.cachedReads = new CachedReads(this.context, options);
     this.admission = new Admission({
-      clock: systemClock,
+      clock: clockWithoutTimeouts(),
       metrics: noMetrics,
       budgetBytes: 256 * MIB,
       uploadsMax: 10,

@@ -3,10 +3,10 @@
 import { expect, test } from '@jest/globals';
 import { finalizeUpgrade } from '../../../../src/cluster/upgrade/finalize-upgrade.ts';
 import { upgradeStateOf } from '../../../../src/cluster/upgrade/upgrade-state.ts';
-import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { predastoreVersion } from '../../../../src/base/platform/version.ts';
 import { StatusCache } from '../../../../src/cluster/health/status-cache.ts';
+import { clockWithoutTimeouts } from '../../../support/test-clock.ts';
 
 const OLDEST = { version: '0.1.0' };
 const PREVIOUS = { version: '0.1.0', supports_reencoding: true };
@@ -48,7 +48,7 @@ function cluster(answer, untilAllAreHeard = async () => undefined) {
   const parts = {
     config: { nodes: [{ id: 1, storage: {} }] },
     metadata: { members, version: { finalize: async () => void (members.clusterVersion = 5) } },
-    statuses: new StatusCache(async (id) => answer(id, records), systemClock),
+    statuses: new StatusCache(async (id) => answer(id, records), clockWithoutTimeouts()),
     traffic: { untilAllAreHeard },
     logger: silentLogger,
   };

@@ -6,7 +6,6 @@ import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { validateReply } from '../../../../src/contracts/validators.ts';
 import { bodyOf } from '../../../../src/base/core/body.ts';
 import { PredastoreError } from '../../../../src/base/core/errors.ts';
-import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
 import { Backlog } from '../../../../src/features/replication/backlog.ts';
@@ -19,6 +18,7 @@ import { VersionReader } from '../../../../src/features/replication/version-read
 import { someBucket } from '../../../support/sample-records.ts';
 import { memoryValues, ReplicationBench } from '../../../support/replication-bench.ts';
 import { SeededChance } from '../../../support/seeded-chance.ts';
+import { clockWithoutTimeouts } from '../../../support/test-clock.ts';
 
 const ENABLED = { Status: 'Enabled' };
 const WITH_KMS = { SourceSelectionCriteria: { SseKmsEncryptedObjects: ENABLED } };
@@ -384,7 +384,7 @@ test('the counts follow random changes exactly, and a change costs one range, no
   };
   const sites = { route: () => ({ kind: 'allowed', siteName: 'far' }) };
   const reader = new VersionReader({ list });
-  const inventory = new Inventory({ reader, sites, clock: systemClock, logger: silentLogger });
+  const inventory = new Inventory({ reader, sites, clock: clockWithoutTimeouts(), logger: silentLogger });
   const expectExact = async () => {
     for (let seen = -1; seen !== sequence;) if (!(await inventory.catchUp((seen = sequence)))) seen = -1;
     const count = (state) => records.filter((record) => record?.replication === state).length;

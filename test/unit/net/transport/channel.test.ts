@@ -7,14 +7,14 @@ import {
   TRANSPORT_CREDIT_BYTES,
   TRANSPORT_FRAME_BYTES_MAX,
 } from '../../../../src/base/core/limits.ts';
-import { systemClock, type Clock } from '../../../../src/base/platform/clock.ts';
+import type { Clock } from '../../../../src/base/platform/clock.ts';
 import * as frame from '../../../../src/net/transport/framing/frame.ts';
 import type { FramedStream } from '../../../../src/net/transport/framing/framed-stream.ts';
 import { Channel } from '../../../../src/net/transport/framing/channel.ts';
 import { readAll } from '../../../support/read-all.ts';
 import { ChannelPool } from '../../../../src/net/transport/framing/channel-pool.ts';
 import { ScriptPipe } from '../../../support/script-pipe.ts';
-import { TestClock } from '../../../support/test-clock.ts';
+import { clockWithoutTimeouts, TestClock } from '../../../support/test-clock.ts';
 
 const PREFACE = Buffer.from(frame.PREFACE);
 const FIN = frame.controlFrame(frame.FIN, 0);
@@ -39,7 +39,7 @@ interface Rig {
   readonly log: string[];
 }
 
-function rig(role: 'dialer' | 'acceptor', clock: Clock = systemClock): Rig {
+function rig(role: 'dialer' | 'acceptor', clock: Clock = clockWithoutTimeouts()): Rig {
   const pipe = new ScriptPipe();
   const streams: FramedStream[] = [];
   const log: string[] = [];
@@ -290,7 +290,7 @@ test('a dialer opens 1000 channels to an acceptor that announces no number, and 
   const pipes = [new ScriptPipe()];
   const connection = new ChannelPool({
     peer: 'peer',
-    clock: systemClock,
+    clock: clockWithoutTimeouts(),
     channelsMax: 1002,
     openingMax: 8,
     openPipe: () => Promise.resolve(pipes[pipes.push(new ScriptPipe()) - 1]),

@@ -70,6 +70,6 @@ test('sweeps go on during an endless count, and a sweep without a missing shard 
   expect(maintenance.report.repair).toMatchObject({ completedPass: 1, missing: 1 });
   blobs = [];
   maintenance.ask('repair');
-  await until(async () => maintenance.report.repair.completedPass === 2, 10_000);
+  await until(async () => maintenance.report.repair.completedPass === 2);
   await until(async () => !isCounting);
 });

@@ -29,7 +29,7 @@ async function reclaim({ entries, left = 0, undeletable = undefined }) {
   };
   const timing = { graceMs: 0, intervalMs: 1e9, clock };
   const reclaimer = startReclaimer({ self: 1, metadata, shards: { remove }, ...timing, logger, metrics });
-  await until(async () => queue.size <= left, 10_000).finally(() => reclaimer.stop());
+  await until(async () => queue.size <= left).finally(() => reclaimer.stop());
   return { queue, atOnce: confirming.most };
 }
 

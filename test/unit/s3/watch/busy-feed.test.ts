@@ -3,10 +3,11 @@
 import { expect, test } from '@jest/globals';
 import { PredastoreError } from '../../../../src/base/core/errors.ts';
 import { objectSubject } from '../../../../src/metadata/subjects.ts';
-import { nextTurn, systemClock } from '../../../../src/base/platform/clock.ts';
+import { nextTurn } from '../../../../src/base/platform/clock.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { ChangeFeed } from '../../../../src/s3/watch/change-feed.ts';
 import { PositionTokens } from '../../../../src/s3/watch/position-tokens.ts';
+import { clockWithoutTimeouts } from '../../../support/test-clock.ts';
 
 const bucket = { id: '0123456789abcdef0123456789abcdef', name: 'photos' };
 const pointAt = (sequence) => ({ sequence, storedMs: sequence });
@@ -28,7 +29,12 @@ function startFeed(last, options = {}) {
   const history = { problem: () => undefined, completeFrom: () => 1 };
   const feed = new ChangeFeed({
     metadata: { messages, history, buckets: { accessState: () => '' }, accessKeys: new Map() },
-    ...{ tokens: new PositionTokens(Buffer.alloc(32)), clock: systemClock, metrics: noMetrics, ...options },
+    ...{
+      tokens: new PositionTokens(Buffer.alloc(32)),
+      clock: clockWithoutTimeouts(),
+      metrics: noMetrics,
+      ...options,
+    },
   });
   const positionAt = (sequence) => feed.positionOf(bucket, pointAt(sequence));
   const poll = (after, prefix = '') =>

@@ -3,9 +3,9 @@
 import { expect, test } from '@jest/globals';
 import { clusterLink } from '../../../../src/cluster/disks/cluster-link.ts';
 import { RecordChanges } from '../../../../src/metadata/blobs/record-changes.ts';
-import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { keyOf } from '../../../support/segment-stores.ts';
 import { ringWith } from '../../../support/placement.ts';
+import { clockWithoutTimeouts } from '../../../support/test-clock.ts';
 
 /** Node 1 of a cluster with the code 2+1, whose nodes have these numbers of disks. It holds no shards. */
 function linkOf(disks: number[], use = 'unused', storageClasses: object[] = []) {
@@ -30,7 +30,7 @@ function linkOf(disks: number[], use = 'unused', storageClasses: object[] = []) 
     changes.announce('o.key', { before, after: added, added: earlier ? [] : added, released: [] });
     changes.settle();
   };
-  return { link: clusterLink(parts, { all: [] }, systemClock), events, commit };
+  return { link: clusterLink(parts, { all: [] }, clockWithoutTimeouts()), events, commit };
 }
 
 test('a node keeps the disks that the erasure code needs', () => {
