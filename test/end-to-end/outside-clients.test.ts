@@ -1,5 +1,5 @@
 // rclone, restic, s3cmd, s3fs, boto3, mc and minio-py against a cluster over TLS, as their users run them. What is not
-// installed is skipped loudly; `make test` installs it where it may (scripts/test/fetch-test-clients.sh).
+// installed is skipped loudly; `make test-tools` installs it where it may (scripts/test/fetch-test-clients.sh).
 
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';

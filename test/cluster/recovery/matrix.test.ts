@@ -1,5 +1,5 @@
 // Crosses the shapes of a cluster with the events that it has to survive, on real processes and with the
-// commands of the manual. `make test-long` runs a sample, and `make test-recovery` runs every cell.
+// commands of the manual. `make test-all` runs a sample, and `make test-recovery` runs every cell.
 
 import { describe, expect, test } from '@jest/globals';
 import { faultyDiskObstacle } from '../../support/faulty-disk.ts';

@@ -6,7 +6,7 @@
 // during a slow request, and for a body that arrives in more pieces. One more copy of a whole body exceeds
 // them. If a change exceeds a budget, move its work off the common path, or make that work synchronous.
 //
-// `make test-long` and CI run this file alone. The counts include the nodes' periodic work, which exceeds
+// The `make` targets and CI run this file alone. The counts include the nodes' periodic work, which exceeds
 // that of a request if other tests make the request wait for the CPU.
 //
 // With PRINT_COUNTS=1, the test prints the counts.

@@ -1,4 +1,4 @@
-// An operator maintains a cluster under load and trusts `predastore status --caught-up` between steps. `make test-long` runs a sample of
+// An operator maintains a cluster under load and trusts `predastore status --caught-up` between steps. `make test-all` runs a sample of
 // the steps with a fixed seed; `make test-faults` runs all of them.
 
 import { expect, test } from '@jest/globals';

@@ -1,7 +1,7 @@
 // One node of three stops answering without closing its sockets, under callers of every kind. No call fails,
 // no event is lost, and no write is applied twice. The test prints how long each caller had to wait.
 //
-// `make test-faults` runs every case, and `make test-long` one. SILENCE_SECONDS changes the length.
+// `make test-faults` runs every case, and `make test-all` one. SILENCE_SECONDS changes the length.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
