@@ -37,6 +37,7 @@ async function simulate(canary: Canary | undefined, ...runs: readonly string[][]
         'src/storage/segments',
         ...SIMULATED_DEVICES.map((name) => `test/simulation/${name}.ts`),
         'test/simulation/segments',
+        'test/support/fast-check.ts',
         'test/support/portions.ts',
         'test/support/segment-stores.ts',
       ],
