@@ -190,7 +190,8 @@ export class AuthCallout {
       isEncrypted: request.client_tls !== undefined,
       accept: async (permissions, expiresMs) => {
         const exp = expiresMs === undefined ? undefined : Math.floor(expiresMs / 1000);
-        const nats = { type: 'user', ...permissions };
+        // From nats-server 2.15.3 on, an absent limit is 0. With -1, those of the server apply.
+        const nats = { type: 'user', subs: -1, data: -1, payload: -1, ...permissions };
         await respond({ jwt: await this.#encode({ sub, aud: ACCOUNT, name: options.user, exp, nats }) });
       },
       refuse: (error) => respond({ error }),
