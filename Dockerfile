@@ -15,6 +15,10 @@ RUN if [ "$NATIVE" = on ]; then cargo build --release --locked \
  && library=target/release/libpredastore_core.so \
  && { cat $library; sha256sum <$library | head -c 64; } >"/native/linux-$(dpkg --print-architecture | sed s/amd64/x64/)-gnu.node"; fi
 
+# Debian's nats-server is older than the one that src/net/bus/server-version.ts asks for.
+FROM golang:1.26-trixie AS nats
+RUN CGO_ENABLED=0 go install -trimpath -ldflags=-w github.com/nats-io/nats-server/v2@v2.15.3
+
 FROM node:24-trixie-slim AS build
 WORKDIR /build
 COPY package.json package-lock.json ./
@@ -24,7 +28,6 @@ COPY . .
 # The build context has no .git. `make docker` passes the commit.
 ARG PREDASTORE_COMMIT
 RUN npm run build && scripts/build/make-launchers.sh
-RUN install "$(node dist/scripts/fetch-nats-server.js)" /usr/local/bin/nats-server
 # What only people and compilers read is a third of the packages.
 RUN npm prune --omit=dev --ignore-scripts \
  && find node_modules dist/src -type f '(' -name '*.map' -o -name '*.ts' -o -name '*.md' ')' -delete
@@ -33,7 +36,7 @@ FROM node:24-trixie-slim AS root
 # For the health checks of compose files that were written for MinIO.
 RUN apt-get update && apt-get install --yes --no-install-recommends curl && rm -rf /var/lib/apt/lists/*
 COPY scripts/package/mc.sh /usr/bin/mc
-COPY --from=build /usr/local/bin/nats-server /usr/local/bin/
+COPY --from=nats /go/bin/nats-server /usr/local/bin/
 WORKDIR /opt/predastore
 COPY --from=build /build/package.json ./
 COPY --from=build /build/node_modules node_modules

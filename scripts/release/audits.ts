@@ -13,6 +13,7 @@ import { bundledPackages, CRATE_DIRECTORY, productionPackages } from '../package
 import { INPUTS_DIRECTORY, OUTPUT_BYTES_MAX, run } from '../package/tools.ts';
 import { GO_MODULE_DIRECTORY } from './address.ts';
 import { pinnedNatsServer } from './inputs.ts';
+import { newerPatches } from './newer-patches.ts';
 import { cargoFindings, goFindings, npmFindings, type Findings } from './audit-reports.ts';
 
 const AUDITS = ['npm', 'rust', 'go'] as const;
@@ -44,6 +45,7 @@ export interface AuditRecord {
 }
 
 export function audit(flags: AuditFlags): Record<string, AuditRecord> {
+  for (const notice of newerPatches()) console.error(`Warning: ${notice}`);
   return runAudits(scansOf(flags), flags.waive ?? []);
 }
 

@@ -14,7 +14,7 @@ import { NAMES, type Architecture } from '../package/architectures.ts';
 import type { Programs } from '../package/assemble.ts';
 import { download, run, sha256Of } from '../package/tools.ts';
 
-const NODE = {
+export const NODE = {
   version: '24.24.0',
   /** `process.versions.modules` */
   abi: '137',
@@ -26,11 +26,11 @@ const NODE = {
  * One release of Go compiles the same bytes everywhere, and `go` downloads that release if necessary. Unlike
  * Debian's build, the result records its modules, which the audit and the bill of materials read.
  */
-const NATS_SERVER = {
+export const NATS_SERVER = {
   module: 'github.com/nats-io/nats-server/v2',
   compiler: 'go1.26.8',
-  x64: 'c054c8e40435a1b9476c68aba1c72186fc4b4c0863954f2fe6d2db3a28459b6e',
-  arm64: 'afc478dd72e1a74c42ea302441252c6d7ce84ef30cdb14527aededc8a9294a52',
+  x64: '45485869305d177fa5f10fb77426f731a503066c0d40c015ad9e54eb8f00ba52',
+  arm64: '79c13d297bc9b85317812a0018c7cdee9501b5be2215f247bd277b1def4e51f2',
 };
 
 export function pinnedPrograms(architecture: Architecture, inputs: string): Programs {

@@ -1,11 +1,11 @@
-// Fetches the Node.js that the packages include, and links it into .cache/shipped. Tests that run as shipped
-// have that directory first on their PATH.
+// Fetches the Node.js and the nats-server that the packages include, and links them into .cache/shipped.
+// Tests that run as shipped have that directory first on their PATH.
 
 import { mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { ARCHITECTURES } from '../package/architectures.ts';
 import { INPUTS_DIRECTORY, runScript } from '../package/tools.ts';
-import { nodeFromNpm, pinnedNode } from '../release/inputs.ts';
+import { nodeFromNpm, pinnedNatsServer, pinnedNode } from '../release/inputs.ts';
 
 const DIRECTORY = '.cache/shipped';
 
@@ -19,4 +19,5 @@ await runScript('fetch-shipped-programs', () => {
   const architecture = ARCHITECTURES.find((name) => name === process.arch);
   if (architecture === undefined) throw new Error(`no programs are pinned for ${process.arch}`);
   link(pinnedNode(architecture, INPUTS_DIRECTORY, nodeFromNpm), 'node');
+  link(pinnedNatsServer(architecture, INPUTS_DIRECTORY), 'nats-server');
 });

@@ -3,7 +3,7 @@
 
 import type { BusConnection } from '../net/bus/connection.ts';
 import { accountOf, LeaderProof } from '../net/bus/jetstream/leader-proof.ts';
-import { newerPatchOf, requireSuitableServer } from '../net/bus/server-version.ts';
+import { recommendedAfter, requireSuitableServer } from '../net/bus/server-version.ts';
 import { ServerAdmin } from '../net/bus/jetstream/server-admin.ts';
 import { slowServersOf } from '../net/bus/jetstream/slow-servers.ts';
 import { StreamAdmin } from '../net/bus/jetstream/stream-admin.ts';
@@ -244,9 +244,9 @@ async function proofOfLeader({
 function judgeServer({ nats }: BusConnection, logger: Logger): void {
   const version = nats.info?.version ?? '0.0.0';
   requireSuitableServer(version);
-  const better = newerPatchOf(version);
+  const better = recommendedAfter(version);
   if (better === undefined) return;
-  logger.warn('a newer patch release of nats-server fixes known bugs: upgrade it', {
+  logger.warn('a newer release of nats-server fixes known bugs: upgrade it', {
     running: version,
     better,
   });

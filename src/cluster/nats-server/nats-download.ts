@@ -17,14 +17,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
-import { isSuitableServer, SUPPLIED_SERVER } from '../../net/bus/server-version.ts';
+import { isSuitableServer } from '../../net/bus/server-version.ts';
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { unsuitable, programVersionOf } from './server-program.ts';
 
 const run = promisify(execFile);
 
-const PACKAGE_VERSION = `${SUPPLIED_SERVER}-1`;
+/** Debian has nothing newer. `doctor` warns while this is older than SUPPLIED_SERVER. */
+const PACKAGE_VERSION = '2.15.1-1';
 /** The SHA-256 of Debian's package, by architecture. */
 const CHECKSUMS: Readonly<Record<string, string>> = {
   amd64: '31ef4ceaa84e8248d449e508472e3770c17c3695cb5cb0ee96e03912724ea884',

@@ -7,13 +7,11 @@ import { PredastoreError } from '../../base/core/errors.ts';
  * two.
  */
 const OLDEST = { major: 2, minor: 14 } as const;
-/** The version that Predastore is tested with, downloads, and includes in its packages. */
-export const SUPPLIED_SERVER = '2.15.1';
 /**
- * The patch release to recommend for each minor version. It is never newer than the supplied server, because
- * an operator who runs that one has done nothing wrong.
+ * The version that the packages and images include. Older ones may delete a stream if one of its files fails to
+ * open once.
  */
-const RECOMMENDED = ['2.14.10', SUPPLIED_SERVER];
+export const SUPPLIED_SERVER = '2.15.3';
 const VERSION = /(\d+)\.(\d+)\.(\d+)/;
 
 export const OLDEST_SERVER = `${OLDEST.major}.${OLDEST.minor}`;
@@ -33,12 +31,11 @@ export function compareVersions(a: string, b: string): number {
   return a.localeCompare(b, 'en', { numeric: true });
 }
 
-/** The recommended patch release of this minor version; undefined if `version` is at least that. */
-export function newerPatchOf(version: string): string | undefined {
-  const [running = '', major = '', minor = ''] = VERSION.exec(version) ?? [];
-  return RECOMMENDED.find(
-    (patch) => patch.startsWith(`${major}.${minor}.`) && compareVersions(running, patch) < 0,
-  );
+/** The version to which a server should be upgraded; undefined if it is at least that, or unknown. */
+export function recommendedAfter(version: string): string | undefined {
+  return compareVersions(serverVersionIn(version) ?? SUPPLIED_SERVER, SUPPLIED_SERVER) < 0
+    ? SUPPLIED_SERVER
+    : undefined;
 }
 
 /** Throws `server-unsuitable` when a server is too old to keep what it acknowledges. */

@@ -69,6 +69,10 @@ test('a local input must have its pinned checksum', () => {
   expect(() => fetchDebianPackages('arm64', inputs)).toThrow('differs from its checksum');
 });
 
+test('the Dockerfile builds the nats-server that the packages include', () => {
+  expect(readFileSync('Dockerfile', 'utf8')).toContain(`nats-server/v2@v${SUPPLIED_SERVER}\n`);
+});
+
 test('the images get the settings of their Dockerfiles, and no instruction is ignored', () => {
   const main = imageSettingsOf(readFileSync('Dockerfile', 'utf8'));
   expect(main).toMatchObject({

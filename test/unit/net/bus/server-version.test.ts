@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import {
   isSuitableServer,
-  newerPatchOf,
+  recommendedAfter,
   requireSuitableServer,
   serverVersionIn,
   SUPPLIED_SERVER,
@@ -25,20 +25,18 @@ test('a server that is too old is refused with the version to run', () => {
   expect(() => requireSuitableServer('2.14.5')).not.toThrow();
 });
 
-test('a newer patch release is recommended only if one is known', () => {
-  expect(newerPatchOf('2.14.5')).toMatch(/^2\.14\.\d+$/);
-  const newest = newerPatchOf('2.15.0')!;
-  expect(newerPatchOf(newest)).toBeUndefined();
-  expect(newerPatchOf('2.15.99')).toBeUndefined();
-  expect(newerPatchOf('2.99.0')).toBeUndefined();
+test.each(['2.14.10', '2.15.1', '2.15.2'])(
+  '%s gets the advice to upgrade to the supplied server',
+  (version) => {
+    expect(recommendedAfter(version)).toBe(SUPPLIED_SERVER);
+  },
+);
+
+test.each([SUPPLIED_SERVER, '2.15.10', '2.99.0', ''])('%j gets no such advice', (version) => {
+  expect(recommendedAfter(version)).toBeUndefined();
 });
 
 test('the version is parsed from the output of the binary', () => {
   expect(serverVersionIn('nats-server: v2.15.1\n')).toBe('2.15.1');
   expect(serverVersionIn('command not found')).toBeUndefined();
-});
-
-test('the server that Predastore supplies itself gets no advice to upgrade', () => {
-  expect(newerPatchOf(SUPPLIED_SERVER)).toBeUndefined();
-  expect(newerPatchOf('2.14.9')).toBe('2.14.10');
 });
