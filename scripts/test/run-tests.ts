@@ -24,7 +24,7 @@ function runQuick(): boolean {
     const hasPassed = runFiles(filesOf('quick'), { TEST_FILE_LOG: log });
     const skipped = readLog(log).reduce((sum, result) => sum + result.skipped, 0);
     console.log(
-      `Skipped ${skipped} tests that need the native core, root or another Node.js; "make test-all" adds ` +
+      `Skipped ${skipped} tests that need the native core; "make test-all" adds ` +
         `${others().length} files of integration, cluster, fault and simulation tests, and new seeds.`,
     );
     return hasPassed;

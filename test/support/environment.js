@@ -15,6 +15,10 @@ if (process.versions.node.startsWith('24.')) {
   setFlagsFromString('--invocation-count-for-maglev=2000 --invocation-count-for-turbofan=30000');
 }
 
+// Jest gives the file of a worker that exits to a new one, up to three times. It fails the file after a signal.
+if (process.send !== undefined)
+  process.on('exit', (code) => code !== 0 && process.kill(process.pid, 'SIGKILL'));
+
 /** Jest replaces these with the ones of the process, so that `instanceof` works on what Node.js returns. */
 const SHARED = new Set(['ArrayBuffer', 'Uint8Array']);
 

@@ -28,7 +28,7 @@ export function findBase(named: string | undefined, directory = '.'): Base {
   const options = { cwd: directory, encoding: 'utf8' } as const;
   // This fails if the clone has no such commit, as after a forced push.
   const fork = spawnSync('git', ['merge-base', head, named ?? 'origin/main'], options).stdout.trim();
-  if (fork !== '' && fork !== head) return baseAt(fork, git('rev-list', fork).length);
+  if (fork !== '' && fork !== head) return baseAt(fork, git('rev-list', '--first-parent', fork).length);
   const commits = git('rev-list', '--reverse', '--first-parent', head, '--', 'src');
   const turn = Math.floor(commits.length / STEP_COMMITS);
   return baseAt(commits[Math.max(0, (turn - 1) * STEP_COMMITS - 1)] ?? head, turn);

@@ -1,12 +1,11 @@
 // The rules for test files that `make check` enforces.
 
 import { DURATIONS_FILE, type Durations } from './durations.ts';
-import { usingRealServers, type Imports } from './imports.ts';
+import { SEEDED, usingRealServers, type Imports } from './imports.ts';
 import { FIXED_FILES } from './share.ts';
 import { DETERMINISTIC, tierOf } from './tiers.ts';
 
 const LOOKS_LIKE_A_TEST = /\.(test|spec)\.[cm]?[jt]sx?$/;
-const SEEDED = 'test/support/fast-check.ts';
 
 /** Returns one sentence for each broken rule, with its remedy. */
 export function faultsOfTests(files: readonly string[], imports: Imports, durations: Durations): string[] {

@@ -9,11 +9,20 @@ export type Imports = ReadonlyMap<string, readonly string[]>;
 
 /** Imports of values. Importing only types runs no code. */
 const IMPORT = /^(?:import (?!type )(?:[^;']*? from )?|export (?!type )[^;'=(]*? from )'([^']+)';/gm;
-const REAL_MODULES = ['child_process', 'net', 'tls', 'http', 'https', 'http2', 'dgram'].map(
-  (name) => `node:${name}`,
+const DYNAMIC_IMPORT = /\bawait import\('([^']+)'\)/g;
+const REAL_MODULES = ['child_process', 'net', 'tls', 'http', 'https', 'http2', 'dgram', 'cluster'].flatMap(
+  (name) => [name, `node:${name}`],
 );
-/** This helper opens sockets through the product's own code. */
-const REAL_HELPERS = ['test/support/transport-pair.ts'];
+/** These start processes or open sockets through the product's own code. */
+const REAL_HELPERS = [
+  'test/support/transport-pair.ts',
+  'src/tools/cli/local/local-cluster.ts',
+  'src/cluster/nats-server/nats-supervisor.ts',
+  'src/s3/gateway/listener.ts',
+  'src/base/platform/port-probe.ts',
+];
+/** The only file that may import fast-check. */
+export const SEEDED = 'test/support/fast-check.ts';
 const LOADER = 'src/base/native/addon.ts';
 const SLOW = /^test\/(cluster|simulation|faults\/storage\/segments)\//;
 /** These import the loader only to skip the tests that need the core. */
@@ -25,8 +34,10 @@ export function importsBelow(...directories: readonly string[]): Imports {
 }
 
 function importsOf(file: string): readonly string[] {
-  const matches = readFileSync(file, 'utf8').matchAll(IMPORT);
-  return Array.from(matches, ([, name = '']) => (name.startsWith('.') ? join(dirname(file), name) : name));
+  const text = readFileSync(file, 'utf8');
+  return [...text.matchAll(IMPORT), ...text.matchAll(DYNAMIC_IMPORT)].map(([, name = '']) =>
+    name.startsWith('.') ? join(dirname(file), name) : name,
+  );
 }
 
 /** The files that import one of `targets` through any chain of files in `graph`, each with such a chain. */

@@ -3,12 +3,12 @@
 // Each result is appended to a log of the current sources, so a later call runs only the remaining files. A
 // file that has failed is not tried again, because a second try would hide an unreliable test.
 
-import { createHash, randomInt } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { appendFileSync, mkdirSync, readFileSync } from 'node:fs';
-import { delimiter, join, resolve } from 'node:path';
+import { basename, delimiter, join, resolve } from 'node:path';
 import { run } from '../../package/tools.ts';
 import { DURATIONS_FILE, readDurations, secondsOf, writeDurations } from './durations.ts';
-import { dependingOnCore } from './imports.ts';
+import { dependingOnCore, importsBelow, SEEDED } from './imports.ts';
 import { readLog, runFiles, runProgram } from './run-files.ts';
 import { filesOf, tierOf } from './tiers.ts';
 
@@ -27,15 +27,18 @@ interface Pass {
   readonly variables: NodeJS.ProcessEnv;
 }
 
-function passes(): readonly Pass[] {
-  const shipped = { PATH: SHIPPED_PATH, TEST_AS_SHIPPED: '1' };
-  const seeded = filesOf('quick').filter((file) => /^test\/(property|fuzz)\//.test(file));
+function passes(seed: string): readonly Pass[] {
+  // With CI, a test fails instead of being skipped if the AWS CLI or the nats CLI is missing.
+  const shipped = { PATH: SHIPPED_PATH, TEST_AS_SHIPPED: '1', CI: 'true' };
+  const all = filesOf('long', 'simulation', 'integration', 'quick');
+  const imports = importsBelow('test');
+  const seeded = all.filter((file) => file.startsWith('test/fuzz/') || imports.get(file)?.includes(SEEDED));
   return [
-    { name: 'shipped', files: filesOf('long', 'simulation', 'integration', 'quick'), variables: shipped },
+    { name: 'shipped', files: all, variables: shipped },
     {
-      name: 'new-seeds',
+      name: `seed-${seed}`,
       files: [...seeded, SEARCH],
-      variables: { ...shipped, FUZZ_SEED: String(randomInt(2 ** 31)) },
+      variables: { ...shipped, FUZZ_SEED: seed },
     },
     {
       name: 'without-core',
@@ -59,19 +62,18 @@ function remainingOf({ files }: Pass, log: string): string[] {
   return files.filter((file) => !done.has(file));
 }
 
-/** Returns false if Jest has failed, which it can also do without a failed file. */
-function runPart({ name, variables }: Pass, part: readonly string[], log: string): boolean {
-  const seed = variables['FUZZ_SEED'];
-  console.log(`Pass ${name}: ${part.length} files${seed === undefined ? '' : `, FUZZ_SEED=${seed}`}`);
+function runPart({ name, variables }: Pass, part: readonly string[], log: string): void {
+  console.log(`Pass ${name}: ${part.length} files`);
   // The code caches of the programs belong to one version of Node.js.
-  if (!runProgram(['npm', 'run', '--silent', 'build'], variables)) return false;
+  if (!runProgram(['npm', 'run', '--silent', 'build'], variables)) throw new Error('the build has failed');
   const files = part.filter((file) => file !== SEARCH);
   const hasPassed = runFiles(files, { ...variables, TEST_FILE_LOG: log });
+  if (!hasPassed && readLog(log).every((result) => result.hasPassed))
+    appendFileSync(log, '0 0 jest failed\n');
   if (part.includes(SEARCH)) {
     const isClean = runProgram(['make', 'simulate', `SECONDS=${SEARCH_SECONDS}`], variables);
     appendFileSync(log, `${SEARCH_SECONDS} 0 ${SEARCH} ${isClean ? 'passed' : 'failed'}\n`);
   }
-  return hasPassed;
 }
 
 /** Runs the next files that fit into `minutes`, and returns whether nothing has failed so far. */
@@ -79,26 +81,31 @@ export function runAll(minutes: number): boolean {
   const directory = logDirectory();
   mkdirSync(directory, { recursive: true });
   const durations = { ...readDurations(), [SEARCH]: SEARCH_SECONDS * WORKERS };
-  let [leftSeconds, remaining, hasPassed] = [minutes * 60 * WORKERS, 0, true];
+  let [leftSeconds, remaining, skipped] = [minutes * 60 * WORKERS, 0, 0];
   const failures: string[] = [];
-  for (const pass of passes()) {
+  // Every call for the same sources has the same seed, and other sources have another one.
+  const seed = createHash('sha256').update(basename(directory)).digest().readUInt32BE() >>> 1;
+  for (const pass of passes(String(seed))) {
     const log = join(directory, pass.name);
     const part: string[] = [];
     for (const file of remainingOf(pass, log)) {
       if (leftSeconds > 0) part.push(file);
       leftSeconds -= tierOf(file) === 'quick' ? QUICK_FILE_SECONDS : secondsOf([file], durations);
     }
-    if (part.length > 0 && !runPart(pass, part, log)) hasPassed = false;
+    if (part.length > 0) runPart(pass, part, log);
     remaining += remainingOf(pass, log).length;
-    for (const result of readLog(log)) if (!result.hasPassed) failures.push(`${result.file} (${pass.name})`);
+    for (const result of readLog(log)) {
+      skipped += result.skipped;
+      if (!result.hasPassed) failures.push(`${result.file} (${pass.name})`);
+    }
   }
   for (const failure of failures) console.log(`FAILED: ${failure}`);
   console.log(
     remaining > 0
       ? `NOT COMPLETE: ${remaining} files remain. Run "make test-all" again to continue.`
-      : `All files have run, and ${failures.length} have failed. Remove ${directory} to begin again.`,
+      : `All files have run: ${failures.length} failed, and ${skipped} tests were skipped. Remove ${directory} to begin again.`,
   );
-  return hasPassed && failures.length === 0;
+  return failures.length === 0;
 }
 
 /** Takes the durations from a log of the shipped tests, and drops those of files that no longer exist. */

@@ -1,7 +1,8 @@
 // Chooses the long test files that one run of CI includes. The choice depends only on the history and on the
 // committed durations, never on the time that a run has taken.
 //
-// Invariant: consecutive turns run every long file, however much each change touches.
+// Invariant: consecutive turns run every long file, however much each change touches. A change of many
+// commits skips turns, which come again in a later round.
 
 import { basename } from 'node:path';
 import { secondsOf, type Durations } from './durations.ts';
