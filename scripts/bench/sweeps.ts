@@ -56,7 +56,11 @@ const clock: Clock = {
   after: (delayMs, action) => systemClock.after(delayMs, action),
   sleep: nextTurn,
 };
-const gate = new DeletionGate({ latestMs: () => clock.nowMs(), earliestMs: () => clock.nowMs() });
+const gate = new DeletionGate({
+  latestMs: () => clock.nowMs(),
+  earliestMs: () => clock.nowMs(),
+  hasPassed: ({ atMs }) => atMs <= clock.nowMs(),
+});
 const BUCKET: BucketRecord = {
   v: 1,
   id: 'bench',

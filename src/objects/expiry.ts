@@ -11,6 +11,7 @@
 import type { ObjectRecord } from '../contracts/records.ts';
 import type { LifecycleConditions, LifecycleRule, Tag } from '../contracts/bucket-settings.ts';
 import { DAY_MS } from '../base/platform/clock.ts';
+import type { Deadline } from '../base/platform/trusted-time.ts';
 
 /** Defines the length of a day for lifecycle rules. */
 export interface Calendar {
@@ -34,9 +35,7 @@ export interface Candidate {
 }
 
 /** An expiry time and the rule that sets it. */
-export interface Due {
-  /** Milliseconds since 1970. */
-  readonly atMs: number;
+export interface Due extends Deadline {
   readonly ruleId: string;
 }
 
@@ -60,7 +59,7 @@ export function currentExpiry(
   calendar: Calendar,
 ): Due | undefined {
   return earliest(rules, object, ({ Expiration: expiration }) =>
-    currentActionMs(expiration, object.modifiedMs, calendar),
+    currentDeadline(expiration, object.modifiedMs, calendar),
   );
 }
 
@@ -72,8 +71,8 @@ export function loneMarkerExpiry(
 ): Due | undefined {
   return earliest(rules, { key: marker.key }, ({ Expiration: expiration }) =>
     expiration?.ExpiredObjectDeleteMarker === true
-      ? marker.modifiedMs
-      : currentActionMs(expiration, marker.modifiedMs, calendar),
+      ? { atMs: marker.modifiedMs, sinceMs: marker.modifiedMs }
+      : currentDeadline(expiration, marker.modifiedMs, calendar),
   );
 }
 
@@ -84,19 +83,19 @@ export function noncurrentExpiry(
   calendar: Calendar,
 ): Due | undefined {
   return earliest(rules, version, ({ NoncurrentVersionExpiration: action }) =>
-    noncurrentActionMs(action, version, calendar),
+    noncurrentDeadline(action, version, calendar),
   );
 }
 
 /** When the expiration or transition of a noncurrent version is due. */
-export function noncurrentActionMs(
+export function noncurrentDeadline(
   action: LifecycleRule['NoncurrentVersionExpiration'],
   version: Noncurrent,
   calendar: Calendar,
-): number | undefined {
+): Deadline | undefined {
   if (action === undefined || version.newer < (action.NewerNoncurrentVersions ?? 0)) return undefined;
-  const { NoncurrentDays: days } = action;
-  return days === undefined ? version.sinceMs : afterDays(version.sinceMs, days, calendar);
+  const [{ NoncurrentDays: days }, { sinceMs }] = [action, version];
+  return days === undefined ? { atMs: sinceMs, sinceMs } : afterDays(sinceMs, days, calendar);
 }
 
 /** When an upload that is neither completed nor aborted is aborted. */
@@ -138,33 +137,34 @@ export function isEnabled({ Status: status }: LifecycleRule): boolean {
 function earliest(
   rules: readonly LifecycleRule[],
   candidate: Candidate,
-  timeOf: (rule: LifecycleRule) => number | undefined,
+  timeOf: (rule: LifecycleRule) => Deadline | undefined,
 ): Due | undefined {
   let first: Due | undefined;
   for (const rule of rules) {
     if (!isEnabled(rule) || !ruleMatches(rule, candidate)) continue;
-    const atMs = timeOf(rule);
-    if (atMs !== undefined && (first === undefined || atMs < first.atMs)) first = { atMs, ruleId: rule.ID };
+    const deadline = timeOf(rule);
+    if (deadline !== undefined && deadline.atMs < (first?.atMs ?? Infinity))
+      first = { ruleId: rule.ID, ...deadline };
   }
   return first;
 }
 
 /** When the expiration or transition of a current version is due. */
-export function currentActionMs(
+export function currentDeadline(
   action: LifecycleRule['Expiration'],
   modifiedMs: number,
   calendar: Calendar,
-): number | undefined {
-  if (action?.Date !== undefined) return Date.parse(action.Date);
+): Deadline | undefined {
+  if (action?.Date !== undefined) return { atMs: Date.parse(action.Date) };
   return action?.Days === undefined ? undefined : afterDays(modifiedMs, action.Days, calendar);
 }
 
 /**
  * The first midnight after `days` days. An exact midnight rounds to the next one, so nothing expires early.
  */
-function afterDays(sinceMs: number, days: number, { dayMs, roundsToMidnight }: Calendar): number {
+function afterDays(sinceMs: number, days: number, { dayMs, roundsToMidnight }: Calendar): Deadline {
   const atMs = sinceMs + days * dayMs;
-  return roundsToMidnight ? (utcDay(atMs) + 1) * DAY_MS : atMs;
+  return { atMs: roundsToMidnight ? (utcDay(atMs) + 1) * DAY_MS : atMs, sinceMs };
 }
 
 /** The key prefix that the filter of a rule requires. */

@@ -1,15 +1,17 @@
 // Object Lock rules: whether a version may be deleted, how its retention may change, and which default
 // retention a bucket gives to new versions.
 //
-// The functions are pure. A caller that acts on a result makes its commit conditional on the record that it
-// passed in. Retention expires by the earliest trusted time (platform/trusted-time.ts).
+// A caller that acts on a result makes its commit conditional on the record that it passed in. Retention
+// expires by the trusted time (platform/trusted-time.ts).
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/object-lock.html.
 
 import type { ObjectLockSettings } from '../contracts/bucket-settings.ts';
-import type { ObjectProperties, RetentionRecord } from '../contracts/records.ts';
+import type { ObjectRecord, RetentionRecord } from '../contracts/records.ts';
 import { DAY_MS } from '../base/platform/clock.ts';
+import type { TrustedTime } from '../base/platform/trusted-time.ts';
+import { ageStartMs } from './expiry.ts';
 
-type Lock = Pick<ObjectProperties, 'retention' | 'legalHold'>;
+type Lock = Pick<ObjectRecord, 'retention' | 'legalHold' | 'modified' | 'arrived'>;
 
 /** As AWS counts them. */
 const YEAR_MS = 365 * DAY_MS;
@@ -20,9 +22,10 @@ const YEAR_MS = 365 * DAY_MS;
  */
 export type LockVerdict = 'free' | 'governed' | 'locked';
 
-export function lockVerdict({ retention, legalHold }: Lock, nowMs: number): LockVerdict {
+export function lockVerdict(version: Lock, time: TrustedTime): LockVerdict {
+  const { retention, legalHold } = version;
   if (legalHold === 'ON') return 'locked';
-  if (retention === undefined || isOver(retention, nowMs)) return 'free';
+  if (retention === undefined || isOver(version, retention, time)) return 'free';
   return retention.mode === 'COMPLIANCE' ? 'locked' : 'governed';
 }
 
@@ -32,17 +35,21 @@ export function lockVerdict({ retention, legalHold }: Lock, nowMs: number): Lock
  * Legal holds are irrelevant here.
  */
 export function mayRetain(
-  { retention: present }: Lock,
+  version: Lock,
   next: RetentionRecord | undefined,
-  { nowMs, bypass }: { readonly nowMs: number; readonly bypass: boolean },
+  { time, bypass }: { readonly time: TrustedTime; readonly bypass: boolean },
 ): boolean {
-  if (present === undefined || isOver(present, nowMs)) return true;
+  const { retention: present } = version;
+  if (present === undefined || isOver(version, present, time)) return true;
   if (present.mode === 'GOVERNANCE' && bypass) return true;
   return next?.mode === present.mode && Date.parse(next.until) >= Date.parse(present.until);
 }
 
 /** Whether the present retention protects at least as strictly and as long as `other` (undefined: none). */
-export function coversRetention({ retention: present }: Lock, other: RetentionRecord | undefined): boolean {
+export function coversRetention(
+  { retention: present }: Pick<Lock, 'retention'>,
+  other: RetentionRecord | undefined,
+): boolean {
   if (present === undefined || other === undefined) return other === undefined;
   const isAsStrict = present.mode === 'COMPLIANCE' || other.mode === 'GOVERNANCE';
   return isAsStrict && Date.parse(present.until) >= Date.parse(other.until);
@@ -59,6 +66,8 @@ export function defaultRetention(
   return { mode: rule.Mode, until: new Date(createdMs + periodMs).toISOString() };
 }
 
-function isOver({ until }: RetentionRecord, nowMs: number): boolean {
-  return Date.parse(until) <= nowMs;
+/** A default retention ends whole days after the arrival, to the millisecond. A client has chosen any other end. */
+function isOver(version: Lock, { until }: RetentionRecord, time: TrustedTime): boolean {
+  const [atMs, sinceMs] = [Date.parse(until), ageStartMs(version)];
+  return time.hasPassed({ atMs, sinceMs, isDate: (atMs - sinceMs) % DAY_MS !== 0 });
 }

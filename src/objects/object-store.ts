@@ -210,9 +210,9 @@ export type RemoveOutcome =
 export interface ReviseRequest extends VersionLocator {
   /**
    * Computes the new properties from the current ones, or returns undefined to refuse. It is called again
-   * after a conflict, so it may depend only on its argument and the time.
+   * after a conflict, so it may depend only on its arguments and the time.
    */
-  readonly change: (properties: ObjectProperties) => ObjectProperties | undefined;
+  readonly change: (properties: ObjectProperties, version: ObjectRecord) => ObjectProperties | undefined;
   /** When another site made the change, in ISO 8601 with milliseconds. */
   readonly changedAt?: string;
   /** For replication: `versionId` may also name a delete marker, or a null version by its internal id. */

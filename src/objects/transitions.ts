@@ -1,4 +1,4 @@
-// Decides to which storage class the lifecycle rules of a bucket move a version. The functions are pure.
+// Decides to which storage class the lifecycle rules of a bucket move a version.
 //
 // Invariants:
 //   1. A version moves only to a class that comes later in STORAGE_CLASSES. The last due one wins.
@@ -7,12 +7,13 @@
 // Source: AWS, "Transitioning objects using Amazon S3 Lifecycle"
 // (https://docs.aws.amazon.com/AmazonS3/latest/userguide/lifecycle-transition-general-considerations.html).
 
+import type { Deadline, TrustedTime } from '../base/platform/trusted-time.ts';
 import type { LifecycleRule } from '../contracts/bucket-settings.ts';
 import { STORAGE_CLASSES, type ClassDefinition } from '../contracts/storage-classes.ts';
 import {
-  currentActionMs,
+  currentDeadline,
   isEnabled,
-  noncurrentActionMs,
+  noncurrentDeadline,
   ruleMatches,
   type Calendar,
   type Candidate,
@@ -27,7 +28,7 @@ export type AgedVersion = Noncurrent | (Candidate & { readonly modifiedMs: numbe
 
 export interface TransitionContext {
   readonly calendar: Calendar;
-  readonly nowMs: number;
+  readonly time: TrustedTime;
   /** The result of `transitionTargets`. */
   readonly targets: readonly string[];
 }
@@ -61,14 +62,15 @@ export function dueTransition(
   rules: readonly LifecycleRule[],
   version: AgedVersion,
   stored: string | undefined,
-  { calendar, nowMs, targets }: TransitionContext,
+  { calendar, time, targets }: TransitionContext,
 ): Transition | undefined {
   if (targets.length === 0) return undefined;
   let due: Transition | undefined;
   for (const rule of rules.filter((one) => covers(one, version))) {
-    for (const { name, atMs = Infinity } of scheduleOf(rule, version, calendar)) {
+    for (const { name, deadline } of scheduleOf(rule, version, calendar)) {
       const isColder = rankOf(name) > rankOf(due?.storageClass ?? stored);
-      if (isColder && atMs <= nowMs && targets.includes(name)) due = { storageClass: name, ruleId: rule.ID };
+      if (isColder && targets.includes(name) && deadline !== undefined && time.hasPassed(deadline))
+        due = { storageClass: name, ruleId: rule.ID };
     }
   }
   return due;
@@ -84,15 +86,15 @@ function scheduleOf(
   { Transitions = [], NoncurrentVersionTransitions = [] }: LifecycleRule,
   version: AgedVersion,
   calendar: Calendar,
-): readonly { readonly name: string; readonly atMs: number | undefined }[] {
+): readonly { readonly name: string; readonly deadline: Deadline | undefined }[] {
   if ('modifiedMs' in version)
     return Transitions.map((action) => ({
       name: action.StorageClass,
-      atMs: currentActionMs(action, version.modifiedMs, calendar),
+      deadline: currentDeadline(action, version.modifiedMs, calendar),
     }));
   return NoncurrentVersionTransitions.map((action) => ({
     name: action.StorageClass,
-    atMs: noncurrentActionMs(action, version, calendar),
+    deadline: noncurrentDeadline(action, version, calendar),
   }));
 }
 

@@ -114,7 +114,7 @@ export class MemoryObjectStore implements ObjectStore {
     const held = this.#held.get(nameOf(bucket, key));
     if (held === undefined) return { kind: 'no-such-key' };
     const { tags: _tags, acl: _acl, ...rest } = held.record;
-    const record = { ...rest, ...change(propertiesOf(held.record)), request: requestId };
+    const record = { ...rest, ...change(propertiesOf(held.record), held.record), request: requestId };
     this.#held.set(nameOf(bucket, key), { ...held, record });
     return { kind: 'revised', record };
   }

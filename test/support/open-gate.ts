@@ -4,7 +4,11 @@ import { systemClock } from '../../src/base/platform/clock.ts';
 import { DeletionGate } from '../../src/objects/deletion-gate.ts';
 
 export function timeOf(clock = systemClock) {
-  return { latestMs: () => clock.nowMs(), earliestMs: () => clock.nowMs() };
+  return {
+    latestMs: () => clock.nowMs(),
+    earliestMs: () => clock.nowMs(),
+    hasPassed: ({ atMs }) => atMs <= clock.nowMs(),
+  };
 }
 
 export function openGate(clock = systemClock) {

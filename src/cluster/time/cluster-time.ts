@@ -1,14 +1,13 @@
-// Keeps the trusted time of a node: compares the clocks, confirms the timeline when a majority of the
-// machines or the operator agrees, saves it, and says what is wrong. docs/reference/clocks.md states the
-// guarantees.
+// Keeps the trusted time of a node: chooses the clock that its timeline reads, saves the timeline, and says what
+// is wrong. A majority only chooses the clock, because the machines of a site can share one error.
 
 import { durationText } from '../../base/core/amounts.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import { CLOCK_DIFFERENCE_MAX_MS, SIGNATURE_SKEW_MS_MAX } from '../../base/core/limits.ts';
+import { isNear } from '../../base/core/time-stamps.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { Task, warnOfFailure } from '../../base/platform/task.ts';
-import type { TrustedTime } from '../../base/platform/trusted-time.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { invalidRequest } from '../../contracts/s3-errors.ts';
 import type { Subscription } from '../../net/bus/peer-endpoint.ts';
@@ -31,12 +30,11 @@ interface Parts extends PeerClocksParts {
   readonly logger: Logger;
 }
 
-export class ClusterTime implements TrustedTime {
+export class ClusterTime extends Timeline {
   /** Whether the store is known to have no bucket. */
   isStoreEmpty = (): boolean => false;
   readonly #parts: Parts;
   readonly #peers: PeerClocks;
-  readonly #timeline: Timeline;
   readonly #subscription: Subscription;
   readonly #task: Task;
   readonly #saves = new Limiter(1, Infinity);
@@ -44,6 +42,9 @@ export class ClusterTime implements TrustedTime {
   #isStopped = false;
   #wasWrong = false;
   #isAgreed = false;
+  /** A majority or the operator has agreed with the clock of this machine, which has not jumped since. */
+  #isSteady = false;
+  #isNew: boolean;
   /** How far another machine is ahead, while nothing shows which clock is right. Otherwise 0. */
   #disputeMs = 0;
   /** The time of the other machines minus the monotonic clock, if they are known to be right. */
@@ -51,16 +52,24 @@ export class ClusterTime implements TrustedTime {
 
   private constructor(parts: Parts, saved: SavedTimeline) {
     const { clock, logger } = parts;
+    super(clock, saved, () => {
+      this.#isSteady = false;
+      this.isBacked = countHosts(parts) <= 1;
+      this.#task.wake();
+    });
     this.#parts = parts;
     this.#peers = new PeerClocks(parts);
-    this.#timeline = new Timeline(clock, saved, () => this.#task.wake());
-    this.#timeline.setHasPeers(countHosts(parts) > 1);
-    this.#subscription = serveClock(parts, this.#timeline);
+    this.#isNew = saved.provenMs < KNOWN_TIME_MS_MIN && countHosts(parts) > 1;
+    this.isBacked = countHosts(parts) <= 1;
+    this.#subscription = serveClock(parts, () => ({
+      ...this.saved,
+      hiddenMs: this.hiddenMs,
+      isSteady: this.#isSteady,
+    }));
     this.#task = new Task({
       name: 'keeping the trusted time',
       clock,
-      everyMs: () =>
-        this.hold !== undefined && this.#peers.machines > 1 ? RETRY_INTERVAL_MS : COMPARE_INTERVAL_MS,
+      everyMs: () => (this.isBacked ? COMPARE_INTERVAL_MS : RETRY_INTERVAL_MS),
       sharedTickMs: COMPARE_INTERVAL_MS,
       step: () => this.refresh(),
       onFailure: warnOfFailure(logger, 'the clocks could not be compared'),
@@ -77,14 +86,6 @@ export class ClusterTime implements TrustedTime {
     return time;
   }
 
-  latestMs(): number {
-    return this.#timeline.latestMs();
-  }
-
-  earliestMs(sinceMs?: number): number {
-    return this.#timeline.earliestMs(sinceMs);
-  }
-
   /** Another machine has an earlier time, and nothing shows which one is right. */
   get isContradicted(): boolean {
     return this.#disputeMs < 0;
@@ -95,7 +96,7 @@ export class ClusterTime implements TrustedTime {
     if (this.#disputeMs !== 0)
       return `its clock and that of another machine differ by ${spanOf(this.#disputeMs)}`;
     const errorMs = this.#errorMs;
-    if (Math.abs(errorMs) <= CLOCK_DIFFERENCE_MAX_MS) return undefined;
+    if (isNear(errorMs)) return undefined;
     return `its clock is ${spanOf(errorMs)} ${errorMs > 0 ? 'ahead of' : 'behind'} the rest of the cluster`;
   }
 
@@ -107,21 +108,17 @@ export class ClusterTime implements TrustedTime {
   }
 
   get hold(): Hold | undefined {
-    const { setBackMs } = this.#timeline;
-    const lateMs = this.latestMs() - this.earliestMs();
-    if (lateMs <= CLOCK_DIFFERENCE_MAX_MS) return undefined;
-    const ending =
-      this.#peers.machines > 1
-        ? 'This ends when a majority of the machines runs and agrees on the time. '
-        : '';
+    const { setBackMs, lastingMs, isOverdue } = this.lasting;
+    if (setBackMs === 0 && !isOverdue) return undefined;
+    const ending = this.isBacked ? '' : 'Start the other machines, and compare their clocks. ';
     return {
       cause: 'clock',
       steps: ['expiry', 'uploads', 'snapshots', 'keys'],
       onlyDelays: true,
       reason:
         setBackMs > 0
-          ? `The clock went back by ${spanOf(setBackMs)}. New objects are dated by the time from before, and locks end by the clock.`
-          : `Nothing confirms ${spanOf(lateMs)} of downtime or jumps of the clock. Locks end that much later, too.`,
+          ? `The clock went back by ${spanOf(setBackMs)}. New objects are dated by the time from before, and older ones expire by the clock.`
+          : `Nothing confirms ${spanOf(lastingMs)} of downtime or jumps of the clock. Something that is due by the clock waits that much longer.`,
       remedy: `${ending}If the clock is wrong, correct it. If it is right, run "predastore clock confirm".`,
     };
   }
@@ -129,14 +126,17 @@ export class ClusterTime implements TrustedTime {
   /** Compares the clocks now. */
   async refresh(): Promise<void> {
     const comparison = await this.#peers.compare();
-    if (comparison === undefined) this.#task.wake();
-    else this.#apply(comparison);
-    // A machine that was installed with a clock ahead has nothing to protect yet.
-    if (comparison && this.#timeline.setBackMs > 0 && this.#peers.machines === 1 && this.isStoreEmpty())
-      this.#timeline.confirm('operator', comparison.wallOriginMs);
-    this.#logProblem();
+    if (comparison === undefined) return this.#task.wake();
+    // This reading also notices a jump, which ends `#isSteady`.
+    const isSaved = Math.abs(this.saved.provenMs - this.#savedMs) < SAVE_INTERVAL_MS;
+    this.#chooseClock(comparison);
+    this.#shareProof(comparison);
+    const { problem } = this;
+    if (problem !== undefined && !this.#wasWrong)
+      this.#parts.logger.error('the clocks of the machines differ; correct the wrong one', { problem });
+    this.#wasWrong = problem !== undefined;
     // A disk that hangs must not stop the comparisons.
-    if (Math.abs(this.#timeline.saved.provenMs - this.#savedMs) >= SAVE_INTERVAL_MS) void this.#saveOrWarn();
+    if (!isSaved) void this.#saveOrWarn();
   }
 
   readonly answer = async ({
@@ -159,51 +159,44 @@ export class ClusterTime implements TrustedTime {
   }
 
   get #errorMs(): number {
-    const { clock } = this.#parts;
-    return this.#othersOriginMs === undefined
-      ? 0
-      : clock.nowMs() - clock.monotonicMs() - this.#othersOriginMs;
+    const originMs = this.#parts.clock.nowMs() - this.#parts.clock.monotonicMs();
+    return originMs - (this.#othersOriginMs ?? originMs);
   }
 
-  /**
-   * New nodes on one machine never get a majority. Like a first node, they have nothing but their clock,
-   * unless one of them knows another time.
-   */
-  #firstDifferenceMs({ readings, hasAllHosts }: Comparison): 0 | undefined {
-    const { clock, bootId } = this.#parts;
-    const isNear = (ms: number): boolean => Math.abs(ms) <= CLOCK_DIFFERENCE_MAX_MS;
-    const isNew = this.#timeline.saved.provenMs < KNOWN_TIME_MS_MIN;
-    const fits = (one: Comparison['readings'][number]): boolean =>
-      one.bootId === bootId &&
-      isNear(one.clockMs) &&
-      (isNear(one.provenMs) || clock.nowMs() + one.provenMs < KNOWN_TIME_MS_MIN);
-    return isNew && hasAllHosts && readings.length > 1 && readings.every(fits) ? 0 : undefined;
-  }
-
-  #apply(comparison: Comparison): void {
-    const { wallOriginMs, readings, agreedMs } = comparison;
-    const timeline = this.#timeline;
-    timeline.setHasPeers(countHosts(this.#parts) > 1);
+  #chooseClock({ wallOriginMs, readings, agreedMs }: Comparison): void {
+    const steady = this.#isSteady ? undefined : readings.find(({ isSteady }) => isSteady);
+    const othersMs = agreedMs ?? steady?.clockMs;
+    const far = readings.filter(({ clockMs, isSteady }) => !isNear(clockMs) && (isSteady || !this.#isSteady));
+    const farMs = othersMs === undefined ? far.map(({ clockMs }) => clockMs) : [];
     this.#isAgreed = agreedMs !== undefined;
-    // A steady machine has only added its monotonic clock to a confirmed time.
-    const steady = timeline.isSteady ? undefined : readings.find(({ isSteady }) => isSteady);
-    const trueMs = agreedMs ?? steady?.provenMs ?? this.#firstDifferenceMs(comparison);
-    const far = readings.filter(({ clockMs }) => Math.abs(clockMs) > CLOCK_DIFFERENCE_MAX_MS);
-    const farMs = far.map(({ clockMs }) => clockMs);
-    const isRight = timeline.isSteady && !far.some(({ isSteady }) => isSteady);
-    this.#disputeMs = trueMs !== undefined || isRight || farMs.length === 0 ? 0 : Math.min(...farMs);
-    this.#othersOriginMs = trueMs === undefined ? undefined : wallOriginMs + trueMs;
-    if (trueMs === undefined) {
-      timeline.isDisputed = farMs.length > 0;
-      for (const { provenMs } of readings) timeline.raiseTo(wallOriginMs + provenMs);
-    } else timeline.confirm('peers', wallOriginMs, trueMs);
+    this.#disputeMs = farMs.length === 0 ? 0 : Math.min(...farMs);
+    this.#othersOriginMs = othersMs === undefined ? undefined : wallOriginMs + othersMs;
+    // While nothing shows which clock is right, the latest one gives the safest dates.
+    if (othersMs !== undefined || farMs.length > 0 || !this.isBacked)
+      this.choose(othersMs ?? Math.max(0, ...farMs));
+    if (othersMs !== undefined) this.#isSteady = isNear(othersMs);
+    this.isBacked =
+      farMs.length === 0 && (this.isBacked || othersMs !== undefined || this.#peers.machines === 1);
+    if (farMs.length > 0 || this.lasting.setBackMs > 0) this.extendGaps();
   }
 
-  #logProblem(): void {
-    const { problem } = this;
-    if (problem !== undefined && !this.#wasWrong)
-      this.#parts.logger.error('the clocks of the machines differ; correct the wrong one', { problem });
-    this.#wasWrong = problem !== undefined;
+  /** What a node with the chosen clock has proven or distrusts holds for all. */
+  #shareProof({ wallOriginMs, readings }: Comparison): void {
+    const chosenMs = (this.#othersOriginMs ?? wallOriginMs) - wallOriginMs;
+    const peers = readings.filter(({ clockMs }) => isNear(clockMs - chosenMs));
+    const aheadMs = this.saved.provenMs - this.#parts.clock.nowMs() - chosenMs;
+    // A gateway has no time of its own, and an empty store has nothing to protect.
+    const mayGoBack =
+      peers.some(({ isSteady, provenMs }) => isSteady && isNear(provenMs - chosenMs)) ||
+      (this.#parts.file === undefined &&
+        peers.every(({ provenMs }) => provenMs - chosenMs <= CLOCK_DIFFERENCE_MAX_MS)) ||
+      this.isStoreEmpty();
+    if (aheadMs > CLOCK_DIFFERENCE_MAX_MS && this.isBacked && mayGoBack) this.confirm(wallOriginMs);
+    else if (this.#isNew || !this.#isSteady || !isNear(aheadMs))
+      for (const { provenMs } of peers) this.raiseTo(wallOriginMs + provenMs);
+    this.distrust(Math.max(...peers.map(({ hiddenMs }) => hiddenMs)));
+    if (this.#isNew && this.isBacked && this.saved.provenMs < KNOWN_TIME_MS_MIN) this.confirm(wallOriginMs);
+    this.#isNew &&= !this.isBacked;
   }
 
   async #confirm(trueMs: number): Promise<void> {
@@ -212,20 +205,20 @@ export class ClusterTime implements TrustedTime {
     const { problem } = this;
     if (this.#disputeMs === 0 && problem !== undefined)
       throw invalidRequest(`${problem}. Correct that clock.`);
-    if (Math.abs(wallMs - trueMs) > CLOCK_DIFFERENCE_MAX_MS)
+    if (!isNear(wallMs - trueMs))
       throw invalidRequest(
         `its clock differs from the confirmed time by ${spanOf(wallMs - trueMs)}. Correct the wrong clock.`,
       );
-    if (this.#isAgreed) return;
-    this.#timeline.confirm('operator', wallMs - monotonicMs);
-    this.#othersOriginMs = undefined;
+    this.choose(0);
+    this.confirm(wallMs - monotonicMs);
+    [this.#isSteady, this.isBacked, this.#othersOriginMs] = [true, true, undefined];
     logger.warn('an operator confirmed the clock', { confirmed: new Date(wallMs).toISOString() });
     await this.#save();
   }
 
   async #save(): Promise<void> {
     if (this.#isStopped) return;
-    const { saved } = this.#timeline;
+    const { saved } = this;
     this.#savedMs = saved.provenMs;
     await this.#saves.run(async () => this.#parts.file?.write(saved));
   }

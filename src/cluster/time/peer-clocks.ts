@@ -2,17 +2,17 @@
 // `s3.clock.<node id>`. Only nodes may publish on these subjects.
 //
 // The reply to an empty request, and every reply of release 0.5.0, is the wall clock in milliseconds. The
-// reply to DETAILS adds the proven time, 1 or 0 for whether the clock is steady (timeline.ts), and the
-// kernel's boot id.
+// reply to DETAILS adds the proven time, a digit that is 0 unless the clock is steady (cluster-time.ts),
+// the kernel's boot id, and the downtime that a wrong clock has hidden (timeline.ts).
 //
 // Invariant: nodes with the same host address or the same boot id share a clock, so they have one vote.
 
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { PeerEndpoint, plainText, type Subscription } from '../../net/bus/peer-endpoint.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
+import { isNear } from '../../base/core/time-stamps.ts';
 import type { Clock } from '../../base/platform/clock.ts';
-import { JUMP_MS_MIN, type Timeline } from './timeline.ts';
+import { JUMP_MS_MIN } from './timeline.ts';
 
 const CLOCK = new PeerEndpoint({
   subject: 's3.clock',
@@ -38,6 +38,7 @@ export interface PeerClocksParts {
 interface Reading {
   readonly clockMs: number;
   readonly provenMs: number;
+  readonly hiddenMs: number;
   readonly isSteady: boolean;
   readonly bootId: string;
 }
@@ -49,19 +50,18 @@ export interface Comparison {
   readonly readings: readonly Reading[];
   /** The difference on which a majority of two or more machines agrees, if there is one. */
   readonly agreedMs: number | undefined;
-  /** All host addresses have answered. */
-  readonly hasAllHosts: boolean;
 }
 
 export function serveClock(
   { connection, self, clock, bootId }: PeerClocksParts,
-  timeline: Timeline,
+  state: () => Pick<Reading, 'provenMs' | 'hiddenMs' | 'isSteady'>,
 ): Subscription {
-  return CLOCK.at(self).serve(connection, (request) =>
-    request === DETAILS
-      ? `${clock.nowMs()} ${timeline.saved.provenMs} ${Number(timeline.isSteady)} ${bootId}`
-      : String(clock.nowMs()),
-  );
+  return CLOCK.at(self).serve(connection, (request) => {
+    const [{ provenMs, hiddenMs, isSteady }, nowMs] = [state(), clock.nowMs()];
+    // After a 1, release 0.6.0 takes the proven time for the true one.
+    const steady = Number(isSteady) * (isNear(nowMs - provenMs) ? 1 : 2);
+    return request === DETAILS ? `${nowMs} ${provenMs} ${steady} ${bootId} ${hiddenMs}` : String(nowMs);
+  });
 }
 
 export class PeerClocks {
@@ -83,7 +83,7 @@ export class PeerClocks {
     const nodes = this.#parts.nodes();
     const ownHost = nodes.find(({ id }) => id === self)?.host;
     const [sentMs, beganMs] = [clock.nowMs(), clock.monotonicMs()];
-    const own = { clockMs: 0, provenMs: -sentMs, isSteady: false, bootId };
+    const own = { clockMs: 0, provenMs: -sentMs, hiddenMs: 0, isSteady: false, bootId };
     const byHost = new Map<string, Reading>();
     await Promise.all(
       nodes.map(async ({ id, host }) => {
@@ -97,12 +97,11 @@ export class PeerClocks {
     if (Math.abs(clock.nowMs() - clock.monotonicMs() - wallOriginMs) >= JUMP_MS_MIN) return undefined;
     this.#learn(byHost);
     const { machines } = this;
-    const hasAllHosts = byHost.size === countHosts(this.#parts);
     // A gateway has no vote, except as the second clock beside a single storage machine.
     if (ownHost === undefined && machines === 1) byHost.set('', own);
-    const votes = new Map([...byHost].map(([host, reading]) => [this.#machineOf(host), reading]));
+    const votes = new Map([...byHost].map(([host, { clockMs }]) => [this.#machineOf(host), clockMs]));
     const agreedMs = agreedOf([...votes.values()], machines);
-    return { wallOriginMs, readings: [...byHost.values()], agreedMs, hasAllHosts };
+    return { wallOriginMs, readings: [...byHost.values()], agreedMs };
   }
 
   #machineOf(host: string): string {
@@ -115,9 +114,7 @@ export class PeerClocks {
    */
   #learn(byHost: ReadonlyMap<string, Reading>): void {
     const ownId = this.#parts.bootId;
-    const isCloned = [...byHost.values()].some(
-      ({ bootId, clockMs }) => bootId === ownId && Math.abs(clockMs) > CLOCK_DIFFERENCE_MAX_MS,
-    );
+    const isCloned = [...byHost.values()].some(({ bootId, clockMs }) => bootId === ownId && !isNear(clockMs));
     for (const [host, { bootId }] of byHost) {
       if (bootId === '' || (isCloned && bootId === ownId)) this.#bootIds.delete(host);
       else this.#bootIds.set(host, bootId);
@@ -130,19 +127,18 @@ export function countHosts({ nodes }: PeerClocksParts): number {
 }
 
 function readingOf(reply: string | undefined, sentMs: number): Reading | undefined {
-  const [wall, proven = '0', steady, bootId = ''] = reply?.split(' ') ?? [];
-  const [clockMs, provenMs] = [Number(wall) - sentMs, Number(proven) - sentMs];
-  return Number.isFinite(clockMs + provenMs)
-    ? { clockMs, provenMs, isSteady: steady === '1', bootId }
+  const [wall, proven = '0', steady = '0', bootId = '', hidden = '0'] = reply?.split(' ') ?? [];
+  const [clockMs, provenMs, hiddenMs] = [Number(wall) - sentMs, Number(proven) - sentMs, Number(hidden)];
+  return Number.isFinite(clockMs + provenMs + hiddenMs)
+    ? { clockMs, provenMs, hiddenMs, isSteady: steady !== '0', bootId }
     : undefined;
 }
 
 /** The latest time that a majority has reached, if a majority is near it. */
-function agreedOf(readings: readonly Reading[], machines: number): number | undefined {
-  const differencesMs = readings.map(({ clockMs }) => clockMs);
+function agreedOf(differencesMs: readonly number[], machines: number): number | undefined {
   const majority = Math.max(2, Math.floor(machines / 2) + 1);
   const reachedMs = differencesMs.toSorted((a, b) => b - a)[majority - 1];
   if (reachedMs === undefined) return undefined;
-  const near = differencesMs.filter((ms) => Math.abs(ms - reachedMs) <= CLOCK_DIFFERENCE_MAX_MS);
+  const near = differencesMs.filter((ms) => isNear(ms - reachedMs));
   return near.length >= majority ? reachedMs : undefined;
 }

@@ -96,7 +96,7 @@ export class KeyDeletion {
     const overdueMs = time.earliestMs(beganMs) - dueMs;
     if (Math.max(overdueMs, beganMs - time.latestMs()) > OVERDUE_MS_MAX)
       return this.scheduled(key, key.waitDays);
-    const isDue = overdueMs >= 0 && clock.monotonicMs() >= wait.endsMs;
+    const isDue = time.hasPassed({ atMs: dueMs, sinceMs: beganMs }) && clock.monotonicMs() >= wait.endsMs;
     return isDue ? { ...key, state: 'deleted', secrets: [] } : key;
   }
 }

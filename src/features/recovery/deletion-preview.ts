@@ -77,7 +77,7 @@ function notingStore({ objects, time }: Parts, expired: NameList): WalkParts['ob
       for (const entry of outcome.kind === 'no-such-bucket' ? [] : outcome.page.entries) {
         if (entry.kind !== 'version') continue;
         const { key, record } = entry.version;
-        if (record.deleteMarker !== true && lockVerdict(record, time.earliestMs()) === 'free')
+        if (record.deleteMarker !== true && lockVerdict(record, time) === 'free')
           removable.add(`${versionName(record)} ${key}`);
       }
       return outcome;

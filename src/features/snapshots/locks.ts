@@ -4,7 +4,7 @@
 //   1. Both are a compare-and-set on the snapshot's record, so a concurrent lock and deletion never both
 //      succeed.
 //   2. The end of a lock only moves later, also for an operator.
-//   3. A lock has expired when the earliest trusted time has passed its end.
+//   3. A lock has expired when the trusted time has passed its end.
 
 import { deniedBecause, invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import { LOCK_DAYS_MAX } from '../../contracts/snapshot-schedules.ts';
@@ -13,6 +13,7 @@ import { DAY_MS } from '../../base/platform/clock.ts';
 import { controls, requireOnAll, type SnapshotCaller } from './caller.ts';
 import { noSuchSnapshot } from './find-snapshot.ts';
 import type { SnapshotService } from './snapshot-parts.ts';
+import type { TrustedTime } from '../../base/platform/trusted-time.ts';
 
 const TIME_WITH_ZONE = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
 
@@ -40,8 +41,9 @@ export function lockEndIn(parts: SnapshotService, caller: SnapshotCaller, text: 
   return new Date(untilMs).toISOString();
 }
 
-export function isLocked({ lockedUntil }: SnapshotRecord, nowMs: number): boolean {
-  return lockedUntil !== undefined && Date.parse(lockedUntil) > nowMs;
+export function isLocked({ lockedUntil, created }: SnapshotRecord, time: TrustedTime): boolean {
+  if (lockedUntil === undefined) return false;
+  return !time.hasPassed({ atMs: Date.parse(lockedUntil), sinceMs: Date.parse(created), isDate: true });
 }
 
 export async function lockSnapshot(
@@ -52,7 +54,8 @@ export async function lockSnapshot(
 ): Promise<void> {
   await requireControl(parts, caller, snapshot, 's3:SnapshotLock');
   await change(parts, snapshot, (record) => {
-    if (isLocked(record, Date.parse(lockedUntil))) throw locked(record, 'A lock cannot be shortened.');
+    if (Date.parse(record.lockedUntil ?? lockedUntil) > Date.parse(lockedUntil))
+      throw locked(record, 'A lock cannot be shortened.');
     return { ...record, lockedUntil };
   });
 }
@@ -67,7 +70,7 @@ export async function deleteSnapshot(
   const refusal = 'It cannot be deleted before then.';
   await requireControl(parts, caller, snapshot, 's3:SnapshotDelete');
   const { lockedUntil } = snapshot;
-  if (isExpired === undefined && isLocked(snapshot, parts.time.earliestMs())) throw locked(snapshot, refusal);
+  if (isExpired === undefined && isLocked(snapshot, parts.time)) throw locked(snapshot, refusal);
   await change(parts, snapshot, (record) => {
     if (record.lockedUntil !== lockedUntil) throw locked(record, refusal);
     return isExpired?.() === false ? record : undefined;

@@ -1,4 +1,4 @@
-// Decides when a schedule is due and which of its snapshots have expired. The functions are pure.
+// Decides when a schedule is due and which of its snapshots have expired.
 
 import { holderOfRole } from '../../auth/sessions/holders.ts';
 import type { ScheduleRecord, ScheduleRun } from '../../contracts/snapshot-schedules.ts';
@@ -83,12 +83,11 @@ export function expiredSnapshots(
       ? own.find((one) => one.number > snapshot.number && !isMisdated(one))
       : snapshot;
     const sinceMs = dated === undefined ? Infinity : Date.parse(dated.created);
-    return sinceMs + seconds * 1000 <= time.earliestMs(sinceMs);
+    return time.hasPassed({ atMs: sinceMs + seconds * 1000, sinceMs });
   };
-  // The schedule's own lock on such a snapshot lasts for its period, and not until that future.
+  // The schedule's own lock lasts for its period, whatever date a wrong clock has given it.
   const isFree = (snapshot: SnapshotRecord): boolean =>
-    !isLocked(snapshot, time.earliestMs()) ||
-    (isMisdated(snapshot) && hasScheduledLock(snapshot, lockSeconds) && hasAge(snapshot, lockSeconds));
+    (hasScheduledLock(snapshot, lockSeconds) && hasAge(snapshot, lockSeconds)) || !isLocked(snapshot, time);
   const mayDelete = (snapshot: SnapshotRecord): boolean => isFree(snapshot) && !last.has(snapshot);
   const aged = own
     .slice(firstKept, -1)

@@ -44,8 +44,7 @@ export async function nextVersion(
   const place = placeAfter(context, record, current?.record);
   const replaced = versioning === 'Suspended' ? await nullVersion(context, object, current) : undefined;
   // A lock proves that versioning is no longer suspended, even if this node has not seen that yet.
-  const isLocked =
-    replaced !== undefined && lockVerdict(replaced.record, context.time.earliestMs()) !== 'free';
+  const isLocked = replaced !== undefined && lockVerdict(replaced.record, context.time) !== 'free';
   const isNull = versioning === 'Suspended' && !isLocked;
   const kept = retained(context, object, { ...versionless, ...place });
   const head = { ...replicated(context, object, kept), ...(isNull && NULL) };

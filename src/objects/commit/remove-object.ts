@@ -149,7 +149,7 @@ async function removeVersion(
 }
 
 function isLocked({ time }: ObjectContext, request: RemoveRequest, record: ObjectRecord): boolean {
-  const verdict = lockVerdict(record, time.earliestMs());
+  const verdict = lockVerdict(record, time);
   return verdict !== 'free' && !(verdict === 'governed' && request.bypassGovernance === true);
 }
 

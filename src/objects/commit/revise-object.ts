@@ -87,7 +87,7 @@ function changed(
     revised: _revised,
     ...rest
   } = record;
-  const properties = change(propertiesOf(record));
+  const properties = change(propertiesOf(record), record);
   if (properties === undefined) return undefined;
   const next = { ...rest, ...properties, request: requestId };
   return { ...rest, ...afterChange({ bucket, key, record, next, nowMs, changedAt }), request: requestId };

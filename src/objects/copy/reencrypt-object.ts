@@ -25,6 +25,7 @@ import type { ObjectRecord } from '../../contracts/records.ts';
 import type { ReencryptOutcome, ReencryptRequest } from '../multipart-store.ts';
 import { copyBytes } from '../transfer-memory.ts';
 import type { ObjectContext } from '../object-context.ts';
+import type { TrustedTime } from '../../base/platform/trusted-time.ts';
 
 type Encryption = Pick<ObjectRecord, 'kms' | 'customerKey'>;
 
@@ -59,7 +60,7 @@ async function reencrypt(
     if ('kind' in found) return found;
     // An isolated leader refused this request's commit, but the next leader applied it.
     if (found.record.request === request.requestId) return done(found.record);
-    const refusal = refusalOf(found.record, context.time.earliestMs());
+    const refusal = refusalOf(found.record, context.time);
     if (refusal !== undefined) return refusal;
     if (found.record.kms !== undefined)
       return commit(context, request, found, { change: await underNextKey(context, request, found.record) });
@@ -86,11 +87,11 @@ async function reencrypt(
   return outcome;
 }
 
-function refusalOf(record: ObjectRecord, nowMs: number): ReencryptOutcome | undefined {
+function refusalOf(record: ObjectRecord, time: TrustedTime): ReencryptOutcome | undefined {
   const isOfClient = record.customerKey !== undefined && record.kms === undefined;
   if (isOfClient || record.kms?.algorithm === 'aws:kms:dsse') return { kind: 'unfit' };
   // Deleting the new key would destroy the data, which a lock must prevent.
-  return lockVerdict(record, nowMs) === 'free' ? undefined : { kind: 'locked' };
+  return lockVerdict(record, time) === 'free' ? undefined : { kind: 'locked' };
 }
 
 async function underNextKey(

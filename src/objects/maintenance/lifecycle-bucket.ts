@@ -10,6 +10,7 @@
 //   3. Memory use is one page, regardless of how many versions a key has.
 //   4. A version that expires gets no transition, unless a lock prevents its deletion.
 //   5. No age counts from a time that a caller without the right to replicate chose (`ageStartMs`).
+//   6. An action that fails does not keep the scan from the later keys.
 
 import type { LifecycleRule } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord, LifecyclePosition } from '../../contracts/records.ts';
@@ -71,6 +72,8 @@ export interface WalkParts {
   readonly requestId: () => string;
   readonly examined: (rows: number) => void;
   readonly ended: (kind: LifecycleActionKind, key: string, ruleId: string) => void;
+  /** Receives the failure of an action. Absent: the failure ends the scan. */
+  readonly failed?: (bucket: string, key: string, error: unknown) => void;
 }
 
 /** Receives the position of the scan. Returning false stops the scan. */
@@ -88,7 +91,7 @@ interface KeyState {
   /** When the version before the next one was written. */
   successorMs: number;
   /** The pending removals of noncurrent versions. Each resolves with whether it succeeded. */
-  removals: Promise<boolean>[];
+  removals: Promise<boolean | undefined>[];
   /** Every noncurrent version so far is deleted, or will be if all `removals` succeed. */
   isBare: boolean;
 }
@@ -201,14 +204,13 @@ export class BucketWalk {
     const successorMs = this.#ageStartMs(current);
     this.#keyState = { key, marker, older: 0, successorMs, removals: [], isBare: true };
     if (isMarker) return;
-    const { sinceMs: modifiedMs, nowMs } = this.#ageOf(successorMs);
-    const aged = { ...record, key, modifiedMs };
+    const aged = { ...record, key, modifiedMs: successorMs };
     const due = currentExpiry(this.#rules, aged, this.#parts.calendar);
-    if (!isDue(due, nowMs)) {
-      this.#judgeTransition(current, aged, nowMs);
+    if (!this.#isDue(due)) {
+      this.#judgeTransition(current, aged);
       return;
     }
-    void this.#beginDeletion(async () => {
+    void this.#beginDeletion(key, async () => {
       const outcome = await this.#remove({ key, expiry: { revision } });
       const kind = outcome?.versionId === undefined ? 'expired' : 'marked';
       this.#count(outcome === undefined ? 'passedOver' : kind, key, due);
@@ -221,33 +223,34 @@ export class BucketWalk {
       record.deleteMarker === true ? { key } : { key, size: record.size, tags: record.tags ?? {} };
     // A sender that chooses the id can place a new version below an old one.
     const startMs = this.#ageStartMs(version);
-    const { sinceMs, nowMs } = this.#ageOf(Math.max(keyState.successorMs, startMs));
+    const sinceMs = Math.max(keyState.successorMs, startMs);
     const aged = { ...candidate, sinceMs, newer: keyState.older };
     const due = noncurrentExpiry(this.#rules, aged, this.#parts.calendar);
     keyState.older += 1;
     keyState.successorMs = startMs;
-    if (!isDue(due, nowMs)) {
+    if (!this.#isDue(due)) {
       keyState.isBare = false;
-      this.#judgeTransition(version, aged, nowMs);
+      this.#judgeTransition(version, aged);
       return;
     }
-    const removal = this.#beginDeletion(async () => {
+    const removal = this.#beginDeletion(key, async () => {
       const removed = await this.#remove({ key, versionId: versionName(record), expiry: { revision } });
       this.#count(removed === undefined ? 'passedOver' : 'noncurrent', key, due);
-      if (removed === undefined) this.#judgeTransition(version, aged, nowMs);
+      if (removed === undefined) this.#judgeTransition(version, aged);
       return removed !== undefined;
     });
     keyState.removals.push(removal);
   }
 
-  #judgeTransition(version: ListedVersion, aged: AgedVersion, nowMs: number): void {
+  #judgeTransition(version: ListedVersion, aged: AgedVersion): void {
     const { objects, calendar, ended } = this.#parts;
     const { key, record } = version;
-    if (record.deleteMarker === true) return;
-    const context = { calendar, nowMs, targets: this.#targets };
+    const time = this.#admit();
+    if (record.deleteMarker === true || time === undefined) return;
+    const context = { calendar, time, targets: this.#targets };
     const due = dueTransition(this.#rules, aged, record.storageClass, context);
     if (due === undefined) return;
-    void this.#begin(async () => {
+    void this.#begin(key, async () => {
       const { storageClass, ruleId } = due;
       const caller = serviceCaller(this.#parts.requestId());
       const request = { bucket: this.#bucket, key, version, storageClass, caller };
@@ -262,13 +265,13 @@ export class BucketWalk {
     this.#keyState = undefined;
     if (keyState?.marker === undefined || !keyState.isBare) return;
     const { key, record, revision } = keyState.marker;
-    const { sinceMs: modifiedMs, nowMs } = this.#ageOf(this.#ageStartMs(keyState.marker));
+    const modifiedMs = this.#ageStartMs(keyState.marker);
     const due = loneMarkerExpiry(this.#rules, { key, modifiedMs }, this.#parts.calendar);
-    if (!isDue(due, nowMs)) return;
+    if (!this.#isDue(due)) return;
     this.#work.push(
       Promise.all(keyState.removals).then(async (removed) => {
-        if (removed.includes(false)) return;
-        await this.#beginDeletion(async () => {
+        if (!removed.every(Boolean)) return;
+        await this.#beginDeletion(key, async () => {
           const versionId = versionName(record);
           const outcome = await this.#remove({ key, versionId, expiry: { revision, isLone: true } });
           this.#count(outcome === undefined ? 'passedOver' : 'markers', key, due);
@@ -302,10 +305,10 @@ export class BucketWalk {
   }
 
   #judgeUpload({ key, id, initiated }: { key: string; id: string; initiated: string }): void {
-    const { sinceMs: initiatedMs, nowMs } = this.#ageOf(Date.parse(initiated));
+    const initiatedMs = Date.parse(initiated);
     const due = uploadExpiry(this.#rules, { key, initiatedMs }, this.#parts.calendar);
-    if (!isDue(due, nowMs)) return;
-    void this.#begin(async () => {
+    if (!this.#isDue(due)) return;
+    void this.#begin(key, async () => {
       const upload = { bucket: this.#bucket, key, uploadId: id };
       const outcome = this.#isInForce() ? await this.#parts.multipart.abort(upload) : undefined;
       this.#count(outcome?.kind === 'aborted' ? 'uploads' : 'passedOver', key, due);
@@ -323,17 +326,21 @@ export class BucketWalk {
     return outcome.kind === 'removed' ? outcome : undefined;
   }
 
-  #beginDeletion<T>(work: () => Promise<T>): Promise<T> {
-    return this.#begin(work, this.#deletions);
+  #beginDeletion<T>(key: string, work: () => Promise<T>): Promise<T | undefined> {
+    return this.#begin(key, work, this.#deletions);
   }
 
-  /** Starts work that `#settle` awaits. `#settle` also throws its failure. */
-  #begin<T>(work: () => Promise<T>, line = this.#line): Promise<T> {
-    const { pace, stopping } = this.#parts;
+  /** Starts work that `#settle` awaits. Resolves with undefined if `failed` has received its failure. */
+  #begin<T>(key: string, work: () => Promise<T>, line = this.#line): Promise<T | undefined> {
+    const { pace, stopping, failed } = this.#parts;
     const running = line.run(async () => {
       if (pace !== undefined) await this.#pacing.run(() => pace.take(1, stopping, PAUSE_MIN_MS));
       stopping.throwIfAborted();
-      return work();
+      return work().catch((error: unknown) => {
+        if (failed === undefined || stopping.aborted) throw error;
+        failed(this.#bucket.name, key, error);
+        return undefined;
+      });
     });
     settled(running, '#settle throws the failure, but may still be waiting for earlier work');
     this.#work.push(running);
@@ -358,7 +365,7 @@ export class BucketWalk {
     if (failed !== undefined) throw failed.reason;
     const keyState = this.#keyState;
     if (keyState !== undefined) {
-      if ((await Promise.all(keyState.removals)).includes(false)) keyState.isBare = false;
+      if (!(await Promise.all(keyState.removals)).every(Boolean)) keyState.isBare = false;
       keyState.removals = [];
     }
     await (waitsForWork ? this.#throttle.found() : this.#throttle.rest());
@@ -377,16 +384,8 @@ export class BucketWalk {
     return this.#parts.markerDates?.ageStartMs(storedMs, revision, nowMs) ?? storedMs;
   }
 
-  /**
-   * Returns the time for dates, and the start of an age on that same scale, so that one comparison serves
-   * both.
-   */
-  #ageOf(storedMs: number): { readonly sinceMs: number; readonly nowMs: number } {
-    const time = this.#admit();
-    if (time === undefined) return { sinceMs: storedMs, nowMs: -Infinity };
-    const ageMs = time.earliestMs(storedMs) - storedMs;
-    const nowMs = time.earliestMs();
-    return { sinceMs: nowMs - ageMs, nowMs };
+  #isDue(due: Due | undefined): due is Due {
+    return due !== undefined && this.#admit()?.hasPassed(due) === true;
   }
 
   #admit(): TrustedTime | undefined {
@@ -398,8 +397,4 @@ export class BucketWalk {
   #isStopping(): boolean {
     return this.#parts.stopping.aborted || this.#wasHeld;
   }
-}
-
-function isDue(due: Due | undefined, nowMs: number): due is Due {
-  return due !== undefined && due.atMs <= nowMs;
 }

@@ -8,7 +8,10 @@
 //   2. A change of the cluster record may have applied a storage class, so it counts as a change of every
 //      bucket that has transitions.
 //   3. An interrupted pass resumes at its checkpoint, on this node or another one.
-//   4. Days are those of the trusted time, and no pass runs while the deletion gate holds one of its steps.
+//   4. No pass runs while the deletion gate holds one of its steps. A further full pass runs when a delay of
+//      the trusted time begins or ends, so that it reports or deletes what is due.
+//   5. A pass continues after a key or a bucket that fails. It then throws the first failure, and is repeated
+//      once before the next day.
 
 import type { BucketRecord, LifecyclePass, LifecyclePassEnd } from '../../contracts/records.ts';
 import type { Versioned } from '../../metadata/records/commits.ts';
@@ -23,6 +26,8 @@ import { MarkerDates } from './marker-dates.ts';
 import { LifecycleLease, type PlannedPass } from './lifecycle-lease.ts';
 import { Throttle } from '../../base/platform/throttle.ts';
 import type { DeletionGate } from '../deletion-gate.ts';
+import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.ts';
+import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
 import { HOLD_TEXT_MAX } from '../../contracts/deletion-holds.ts';
 
 const MS_PER_SECOND = 1000;
@@ -86,6 +91,10 @@ export class Lifecycle {
   /** When this node last finished a pass over all buckets, on the monotonic clock. */
   #wholePassMs = -Infinity;
   #isAsked = false;
+  #wasDelayed = false;
+  #isRetryDue = false;
+  /** The first failure of the current pass, which stays while that pass is interrupted. */
+  #failure: Error | undefined;
 
   constructor(sources: LifecycleSources, limits: LifecycleLimits) {
     const { self, metadata, clock, random, metrics } = sources;
@@ -145,15 +154,19 @@ export class Lifecycle {
     const time = this.#walkParts.admit();
     this.#heldGauge.set(Number(time === undefined));
     if (time === undefined) return;
-    const isAsked = this.#isAsked;
+    const isDelayed = time.latestMs() - time.earliestMs() > CLOCK_DIFFERENCE_MAX_MS;
+    const isAsked = this.#isAsked || this.#isRetryDue || isDelayed !== this.#wasDelayed;
     this.#isAsked = false;
+    // During a delay, new objects still become due at midnight by the clock.
+    const day = utcDay(Math.max(0, isDelayed ? time.latestMs() : time.earliestMs()));
     if (ruled.length === 0) return;
     const newest = Math.max(...all.map(({ revision }) => revision));
     const plan = (ended: LifecyclePassEnd | undefined): PlannedPass | undefined =>
-      this.#plan({ ended, ruled, newest, isAsked, day: utcDay(Math.max(0, time.earliestMs())) });
+      this.#plan({ ended, ruled, newest, isAsked, day });
     const taken = await this.#lease.take(plan);
     this.#completedGauge.set(this.#completedMs / MS_PER_SECOND);
     if (taken.kind !== 'taken') return;
+    this.#wasDelayed = isDelayed;
     this.#running = true;
     try {
       await this.#walk(ruled, taken.pass);
@@ -161,6 +174,19 @@ export class Lifecycle {
       this.#running = false;
       this.#completedGauge.set(this.#completedMs / MS_PER_SECOND);
     }
+    const failure = this.#failure;
+    this.#failure = undefined;
+    this.#isRetryDue = failure !== undefined && !this.#isRetryDue;
+    if (failure !== undefined) throw failure;
+  }
+
+  #noteFailure(what: string, cause: unknown): void {
+    this.#walkParts.ended('passedOver', what, '');
+    this.#failure ??= new PredastoreError(
+      errorCodeOf(cause),
+      `lifecycle rules could not be applied to ${what}: ${messageOf(cause)}`,
+      cause,
+    );
   }
 
   #withClassChange(bucket: Versioned<BucketRecord>): Versioned<BucketRecord> {
@@ -199,8 +225,13 @@ export class Lifecycle {
     for (const { record, revision } of ruled) {
       if (revision <= since || record.name < (reached?.bucket ?? '')) continue;
       const walk = new BucketWalk(this.#walkParts, record);
-      if (!(await walk.run(reached, (position) => this.#lease.keep(pass, position)))) return;
       const { name: bucket, id: bucketId } = record;
+      try {
+        if (!(await walk.run(reached, (position) => this.#lease.keep(pass, position)))) return;
+      } catch (error) {
+        if (this.#limits.stopping.aborted) throw error;
+        this.#noteFailure(`the bucket ${bucket}`, error);
+      }
       // The scan of a bucket ends with its uploads, so this checkpoint follows its objects.
       if (!(await this.#lease.keep(pass, { bucket, bucketId, table: 'uploads', after: '' }))) return;
     }
@@ -240,6 +271,8 @@ export class Lifecycle {
         this.#ended.add(1, { kind });
         logger.debug('a lifecycle rule is due', { kind, key, rule: ruleId });
       },
+      failed: (bucket, key, error) =>
+        this.#noteFailure(`${JSON.stringify(key)} in the bucket ${bucket}`, error),
     };
   }
 }

@@ -15,8 +15,8 @@ import { DAY_MS } from '../../../src/base/platform/clock.ts';
 import { Machines } from '../../support/machines.ts';
 import { until, untilValue } from '../../support/until.ts';
 
-// The certificates that the node has issued are still valid then.
-const AHEAD_MS = 20 * DAY_MS;
+// This is longer than ordinary downtime.
+const AHEAD_MS = 40 * DAY_MS;
 let machines, first, shift, version;
 
 beforeEach(async () => {
@@ -80,7 +80,7 @@ test('a single machine that starts ahead deletes nothing until the operator conf
   }
   await expectNothingPasses();
   const status = await statusOn(first);
-  expect(status).toMatch(/Delayed on node 1: lifecycle expiry.*\n {2}Nothing confirms 20 days/);
+  expect(status).toMatch(/Delayed on node 1: lifecycle expiry.*\n {2}Nothing confirms 40 days/);
   await first.json(.../If it is right, run "predastore (.*?)"/.exec(status)[1].split(' '), '--yes');
   await applyRules();
   expect(await listed()).toEqual([]);
@@ -92,7 +92,7 @@ test('a leader whose clock jumps deletes nothing, and is not ready until the clo
   const second = machines.add();
   await second.join(first);
   await shift(AHEAD_MS);
-  const named = 'Check the time on node 1: its clock is 20 days ahead';
+  const named = 'Check the time on node 1: its clock is 40 days ahead';
   expect(
     await untilValue(
       () => statusOn(second),

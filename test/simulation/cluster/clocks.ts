@@ -1,14 +1,20 @@
-// The episodes in which days pass, or the clock of one machine is wrong. A node and its NATS server share
-// that clock. The clients judge by the true time what is deleted meanwhile (workload/dated-items.ts).
+// The episodes in which days pass, or the clocks of machines are wrong. A node and its NATS server share
+// a clock. The clients judge by the true time what is deleted meanwhile (workload/dated-items.ts).
 
 import { DAY_MS } from '../../../src/base/platform/clock.ts';
 import type { Context } from './context.ts';
 import { cutPower, endOutages } from './faults.ts';
+import type { Host } from './host.ts';
 
 const MINUTE_MS = 60_000;
-/** Without a majority, a deletion may be early by the sum of these (docs/reference/clocks.md). */
-const DOWNTIME_MS_MAX = 3 * DAY_MS;
+/** The limits of docs/reference/clocks.md. */
+const AT_ONCE_MS = 3 * DAY_MS;
+const ORDINARY_MS_MAX = 31 * DAY_MS;
+const CATCH_UP_RATE = 3;
 const SET_BACK_MS_MAX = DAY_MS;
+const UNATTENDED_MS = 9 * DAY_MS;
+/** The machines of a site share their power and their time server. */
+const SHARED_ERRORS_MS = [-200 * DAY_MS, -200 * DAY_MS, 200 * DAY_MS, 20 * DAY_MS];
 const ERRORS_MS = [4 * MINUTE_MS, 20 * MINUTE_MS, 2 * DAY_MS, 400 * DAY_MS, 400 * DAY_MS, 5_000 * DAY_MS];
 /** The nodes compare their clocks and apply the lifecycle rules within this time. */
 const RULES_RUN_MS = 25_000;
@@ -16,6 +22,8 @@ const RULES_RUN_MS = 25_000;
 export const CLOCKS: Readonly<Record<string, (context: Context) => Promise<void>>> = {
   'a clock is ahead': (context) => withWrongClock(context, [context.chance.pick(ERRORS_MS)]),
   'a clock is behind': (context) => withWrongClock(context, [-context.chance.pick(ERRORS_MS)]),
+  'all clocks have the same error': (context) =>
+    withWrongClock(context, [context.chance.pick(SHARED_ERRORS_MS)], context.site.hosts),
   // Each step looks like a weekend without power.
   'a clock gains days at every start': (context) =>
     withWrongClock(
@@ -37,7 +45,7 @@ export async function passDays(context: Context): Promise<void> {
   await clients.do((workload) => workload.dated.check());
   if (isOff) for (const host of site.hosts) cutPower({ ...context, host });
   site.note(`${days} days pass${isOff ? ' without power' : ''}`);
-  if (isOff) operator.unconfirmedMs += days * DAY_MS;
+  if (isOff) operator.downtimeMs += days * DAY_MS;
   site.time.skippedMs += days * DAY_MS;
   endOutages(context);
   await operator.settle();
@@ -45,36 +53,65 @@ export async function passDays(context: Context): Promise<void> {
 }
 
 /** Once the operator has ended every hold, all that is overdue has to disappear. */
-export async function awaitRules({ site, clients, operator }: Context): Promise<void> {
-  // A weekend without power and a corrected clock need no operator, and neither do machines that agree.
-  if (site.hosts.length === 1 && operator.unconfirmedMs > DOWNTIME_MS_MAX) await operator.confirmClock();
+export async function awaitRules(context: Context): Promise<void> {
+  const { clients, operator } = context;
+  // Days without power need no operator, because the running nodes catch up.
+  if (operator.downtimeMs > AT_ONCE_MS) {
+    await runIdle(context, (operator.downtimeMs - AT_ONCE_MS) / CATCH_UP_RATE);
+    operator.downtimeMs = AT_ONCE_MS;
+  }
   await operator.recovery.endHolds();
   await clients.do((workload) => workload.dated.check({ awaitsRules: true }));
   await clients.check();
 }
 
-/** Gives a clock each of these errors in turn, and then corrects it. */
-async function withWrongClock(drawn: Context, errorsMs: readonly number[]): Promise<void> {
+/** The nodes run for that long without any event. */
+async function runIdle({ site, clients }: Context, durationMs: number): Promise<void> {
+  await clients.do((workload) => workload.pause());
+  await site.time.sleep(RULES_RUN_MS);
+  site.note(`the nodes run for ${durationMs / DAY_MS} days`);
+  site.time.skippedMs += Math.ceil(durationMs);
+  await site.time.sleep(RULES_RUN_MS);
+}
+
+/** Gives some clocks, by default one, each of these errors in turn, and then corrects them. */
+async function withWrongClock(
+  drawn: Context,
+  errorsMs: readonly number[],
+  all?: readonly Host[],
+): Promise<void> {
   const { site, clients, chance, operator } = drawn;
   const context = chance.chance(0.6) ? await onLeader(drawn) : drawn;
-  const earlyMsMax = site.hosts.length >= 3 ? 0 : DOWNTIME_MS_MAX + (errorsMs[0]! < 0 ? SET_BACK_MS_MAX : 0);
-  await clients.do(({ dated }) => {
-    dated.earlyMsMax = Math.max(dated.earlyMsMax, earlyMsMax);
-    return dated.add();
-  });
+  const [hosts, lastMs] = [all ?? [context.host], errorsMs.at(-1)!];
+  const isOutvoted = all === undefined && site.hosts.length >= 3;
+  // An error that all machines share for less than a month looks like downtime.
+  const isOrdinary = hosts.length === site.hosts.length && lastMs > 0 && lastMs <= ORDINARY_MS_MAX;
+  const allowEarly = (earlyMs: number) =>
+    clients.do(({ dated }) => (dated.earlyMsMax = Math.max(dated.earlyMsMax, earlyMs)));
+  if (!isOutvoted && (all === undefined || isOrdinary))
+    await allowEarly(AT_ONCE_MS + (lastMs < 0 ? SET_BACK_MS_MAX : 0));
+  // The nodes catch up during the minutes of this episode, too.
+  if (isOrdinary) await allowEarly(Math.min(lastMs, AT_ONCE_MS + CATCH_UP_RATE * 60 * MINUTE_MS));
+  await clients.do(({ dated }) => dated.add());
   for (const errorMs of errorsMs) {
-    await setClock(context, errorMs, errorsMs.length > 1 || chance.chance(0.5));
+    await setClocks(context, hosts, errorMs, errorsMs.length > 1 || chance.chance(0.5));
     await site.time.sleep(RULES_RUN_MS);
     await clients.do(({ dated }) => dated.look());
   }
   // Without a majority, locks and dates follow a clock that is behind.
-  if (chance.chance(0.3) && (errorsMs[0]! > 0 || site.hosts.length >= 3)) await leaveUnattended(context);
+  const isUnattended = chance.chance(0.3) && (lastMs > 0 || isOutvoted);
+  if (isUnattended && isOrdinary) await allowEarly(lastMs);
+  if (isUnattended) await leaveUnattended(context);
   await clients.do(({ dated }) => dated.add({ isClockWrong: true }));
   if (chance.chance(0.6)) await context.type('backups', 'start');
   await site.time.sleep(2_000);
-  await setClock(context, 0, chance.chance(0.5));
+  await setClocks(context, hosts, 0, chance.chance(0.5));
+  await site.time.sleep(RULES_RUN_MS);
+  await clients.do(({ dated }) => dated.look());
   await clients.check();
   await operator.settle();
+  // The trusted time has caught up with the wrong clocks, and does not go back by itself.
+  if (isUnattended && isOrdinary) await operator.confirmClock();
   if (chance.chance(0.6)) await CLOCKS['days pass']!(context);
 }
 
@@ -90,18 +127,28 @@ async function leaveUnattended({ site, clients, operator }: Context): Promise<vo
   await operator.recovery.endHolds();
   await clients.do((workload) => workload.pause());
   site.note('9 days pass with the wrong clock');
-  site.time.skippedMs += 9 * DAY_MS;
+  site.time.skippedMs += UNATTENDED_MS;
   await clients.do(({ dated }) => dated.check({ awaitsRules: true }));
   await clients.do((workload) => workload.run());
 }
 
-async function setClock(context: Context, errorMs: number, restarts: boolean): Promise<void> {
-  const { site, clients, host, chance } = context;
-  if (restarts && chance.chance(0.5)) cutPower(context);
-  else if (restarts) await site.within(`${host.name} stops`, host.stop());
-  if (site.hosts.length < 3) await clients.do((workload) => (workload.clockAheadMs = errorMs));
-  site.note(`the clock of ${host.name} is off by ${errorMs / MINUTE_MS} minutes`);
-  host.machine.skewMs = errorMs;
-  host.machine.boot();
-  host.start();
+async function setClocks(
+  context: Context,
+  hosts: readonly Host[],
+  errorMs: number,
+  restarts: boolean,
+): Promise<void> {
+  const { site, clients, chance } = context;
+  for (const host of restarts ? hosts : []) {
+    if (chance.chance(0.5)) cutPower({ ...context, host });
+    else await site.within(`${host.name} stops`, host.stop());
+  }
+  if (site.hosts.length < 3 || hosts.length > 1)
+    await clients.do((workload) => (workload.clockAheadMs = errorMs));
+  for (const host of hosts) {
+    site.note(`the clock of ${host.name} is off by ${errorMs / MINUTE_MS} minutes`);
+    host.machine.skewMs = errorMs;
+    host.machine.boot();
+    host.start();
+  }
 }

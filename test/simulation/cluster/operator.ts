@@ -59,8 +59,8 @@ export class Operator {
   hasPaused = false;
   /** The failures that the cluster tolerated when it last settled. */
   tolerated = 0;
-  /** How long the cluster was without power since the operator last confirmed the clock. */
-  unconfirmedMs = 0;
+  /** The time without power for which the nodes may not have made up yet. */
+  downtimeMs = 0;
   readonly #site: Site;
   readonly #chance: SeededChance;
   readonly #events: OperatorEvents;
@@ -141,7 +141,6 @@ export class Operator {
     if (!(await this.recovery.isHeldBy('clock'))) return;
     this.#events.remedy('clock confirm');
     await this.#site.insist('clock', 'confirm', '--yes');
-    this.unconfirmedMs = 0;
   }
 
   /** The steps of "Replace a machine" in docs/guide/maintenance.md. */

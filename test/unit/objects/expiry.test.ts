@@ -32,7 +32,10 @@ function expiry(
 
 describe('days', () => {
   test('are rounded up to the next midnight (the example of the AWS user guide)', () => {
-    expect(expiry({ Expiration: { Days: 3 } })).toEqual({ atMs: at('2014-01-19T00:00:00Z'), ruleId: 'r' });
+    expect(expiry({ Expiration: { Days: 3 } })).toMatchObject({
+      atMs: at('2014-01-19T00:00:00Z'),
+      ruleId: 'r',
+    });
   });
 
   test('never expire early, and at most one day late', () => {
@@ -95,7 +98,7 @@ test('the earliest of several rules applies, and a disabled rule is ignored', ()
     rule({ ID: 'off', Status: 'Disabled', Expiration: { Days: 1 } }),
   ];
   const object = { key: 'k', size: 1, tags: {}, modifiedMs: 0 };
-  expect(currentExpiry(rules, object, SHORT)).toEqual({ atMs: 2000, ruleId: 'early' });
+  expect(currentExpiry(rules, object, SHORT)).toEqual({ atMs: 2000, sinceMs: 0, ruleId: 'early' });
 });
 
 describe('a filter', () => {

@@ -3,9 +3,12 @@
 import { describe, expect, test } from '@jest/globals';
 import type { RetentionRecord } from '../../../src/contracts/records.ts';
 import { defaultRetention, lockVerdict, mayRetain } from '../../../src/objects/object-lock.ts';
+import { timeOf } from '../../support/open-gate.ts';
 
 const NOW = Date.parse('2026-11-26T12:00:00.000Z');
 const DAY_MS = 86_400_000;
+
+const at = (nowMs) => timeOf({ nowMs: () => nowMs });
 
 function retention(mode: RetentionRecord['mode'], days: number): RetentionRecord {
   return { mode, until: new Date(NOW + days * DAY_MS).toISOString() };
@@ -13,20 +16,22 @@ function retention(mode: RetentionRecord['mode'], days: number): RetentionRecord
 
 describe('the verdict', () => {
   test('follows the mode until the retention expires', () => {
-    expect(lockVerdict({}, NOW)).toBe('free');
-    expect(lockVerdict({ retention: retention('GOVERNANCE', 1) }, NOW)).toBe('governed');
-    expect(lockVerdict({ retention: retention('COMPLIANCE', 1) }, NOW)).toBe('locked');
+    expect(lockVerdict({}, at(NOW))).toBe('free');
+    expect(lockVerdict({ retention: retention('GOVERNANCE', 1) }, at(NOW))).toBe('governed');
+    expect(lockVerdict({ retention: retention('COMPLIANCE', 1) }, at(NOW))).toBe('locked');
     const over = retention('COMPLIANCE', 0);
-    expect(lockVerdict({ retention: over }, NOW - 1)).toBe('locked');
-    expect(lockVerdict({ retention: over }, NOW)).toBe('free');
+    expect(lockVerdict({ retention: over }, at(NOW - 1))).toBe('locked');
+    expect(lockVerdict({ retention: over }, at(NOW))).toBe('free');
   });
 
   test('is locked under a legal hold, whatever the retention, until it is lifted', () => {
-    expect(lockVerdict({ legalHold: 'ON' }, NOW)).toBe('locked');
-    expect(lockVerdict({ legalHold: 'ON', retention: retention('GOVERNANCE', 1) }, NOW)).toBe('locked');
-    expect(lockVerdict({ legalHold: 'ON', retention: retention('GOVERNANCE', -1) }, NOW)).toBe('locked');
-    expect(lockVerdict({ legalHold: 'OFF' }, NOW)).toBe('free');
-    expect(lockVerdict({ legalHold: 'OFF', retention: retention('GOVERNANCE', 1) }, NOW)).toBe('governed');
+    expect(lockVerdict({ legalHold: 'ON' }, at(NOW))).toBe('locked');
+    expect(lockVerdict({ legalHold: 'ON', retention: retention('GOVERNANCE', 1) }, at(NOW))).toBe('locked');
+    expect(lockVerdict({ legalHold: 'ON', retention: retention('GOVERNANCE', -1) }, at(NOW))).toBe('locked');
+    expect(lockVerdict({ legalHold: 'OFF' }, at(NOW))).toBe('free');
+    expect(lockVerdict({ legalHold: 'OFF', retention: retention('GOVERNANCE', 1) }, at(NOW))).toBe(
+      'governed',
+    );
   });
 });
 
@@ -35,7 +40,7 @@ describe('a retention', () => {
     present: RetentionRecord | undefined,
     next: RetentionRecord | undefined,
     bypass = false,
-  ): boolean => mayRetain({ ...(present && { retention: present }) }, next, { nowMs: NOW, bypass });
+  ): boolean => mayRetain({ ...(present && { retention: present }) }, next, { time: at(NOW), bypass });
 
   test('can be set freely if there is none or it has expired', () => {
     for (const mode of ['GOVERNANCE', 'COMPLIANCE'] as const) {
@@ -62,8 +67,8 @@ describe('a retention', () => {
   });
 
   test('comes from the default of a bucket, counted from the creation of the version', () => {
-    expect(defaultRetention(undefined, NOW)).toBeUndefined();
-    expect(defaultRetention({ ObjectLockEnabled: 'Enabled' }, NOW)).toBeUndefined();
+    expect(defaultRetention(undefined, at(NOW))).toBeUndefined();
+    expect(defaultRetention({ ObjectLockEnabled: 'Enabled' }, at(NOW))).toBeUndefined();
     const of = (period: { Days: number } | { Years: number }): RetentionRecord | undefined =>
       defaultRetention(
         { ObjectLockEnabled: 'Enabled', Rule: { DefaultRetention: { Mode: 'COMPLIANCE', ...period } } },

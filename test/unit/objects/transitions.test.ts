@@ -3,6 +3,7 @@
 import { expect, test } from '@jest/globals';
 import { AWS_CALENDAR } from '../../../src/objects/expiry.ts';
 import { dueTransition } from '../../../src/objects/transitions.ts';
+import { timeOf } from '../../support/open-gate.ts';
 
 const DAY_MS = 86_400_000;
 const LARGE = 128 * 1024;
@@ -16,7 +17,7 @@ const current = { key: 'a', size: LARGE, modifiedMs: 1 };
 
 function classOn(day, rule, { version = current, stored, targets = [IA, IR] } = {}) {
   const rules = [{ ID: 'r', Status: 'Enabled', Filter: {}, ...rule }];
-  const context = { calendar: AWS_CALENDAR, nowMs: day * DAY_MS, targets };
+  const context = { calendar: AWS_CALENDAR, time: timeOf({ nowMs: () => day * DAY_MS }), targets };
   return dueTransition(rules, version, stored, context)?.storageClass;
 }
 

@@ -28,7 +28,7 @@ export async function deleteSnapshotsOf(
     await parts.snapshots.schedules.change(account, name, () => undefined);
     deleted += 1;
   }
-  for (const snapshot of snapshots.filter((one) => !isLocked(one, parts.time.earliestMs()))) {
+  for (const snapshot of snapshots.filter((one) => !isLocked(one, parts.time))) {
     if (isOver()) break;
     try {
       await deleteSnapshot(parts, operatorCaller(account), snapshot);

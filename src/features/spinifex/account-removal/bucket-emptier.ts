@@ -72,7 +72,7 @@ export class BucketEmptier {
       // The store recognizes a retried commit by its request id, so each deletion needs its own.
       const id = `${requestId}-${(this.#deletions += 1)}`;
       const request = { bucket, key, versionId: versionName(record), conditions: {}, requestId: id, caller };
-      const isFree = lockVerdict(record, time.earliestMs()) === 'free';
+      const isFree = lockVerdict(record, time) === 'free';
       const { kind } = isFree ? await objects.remove(request) : { kind: 'locked' };
       if (kind === 'removed') emptied.removed += 1;
       else kept.add(key);

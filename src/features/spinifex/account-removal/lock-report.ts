@@ -11,6 +11,7 @@ import { isLocked } from '../../snapshots/locks.ts';
 import type { SnapshotService } from '../../snapshots/snapshot-parts.ts';
 import type { AccountRemoval } from '../../../s3/service/access/account-remover.ts';
 import { versionPages, type Version } from './version-pages.ts';
+import type { TrustedTime } from '../../../base/platform/trusted-time.ts';
 
 /** After this time the report counts only the first page of each bucket. */
 const COUNTING_MS = 1_000;
@@ -44,7 +45,7 @@ async function report(parts: SnapshotService, { isTerminating }: AccountRemoval)
       account: snapshot.account,
       number: snapshot.number,
       name: snapshot.name,
-      locked_until: isLocked(snapshot, parts.time.earliestMs()) ? snapshot.lockedUntil : undefined,
+      locked_until: isLocked(snapshot, parts.time) ? snapshot.lockedUntil : undefined,
     }),
   );
   const omitted = buckets.length + snapshots.length - counted.length - listed.length;
@@ -55,19 +56,18 @@ async function count(parts: SnapshotService, bucket: BucketRecord, endMs: number
   const { account, name } = bucket;
   const locks: BucketLocks = { account, bucket: name, legal_holds: 0, retained: 0, complete: true };
   for await (const { versions, next } of versionPages(parts.objects, bucket)) {
-    const nowMs = parts.time.earliestMs();
-    for (const version of versions) addLocks(locks, version, nowMs);
+    for (const version of versions) addLocks(locks, version, parts.time);
     if (next !== undefined && parts.nowMs() > endMs) return { ...locks, complete: false };
   }
   return locks;
 }
 
-function addLocks(locks: BucketLocks, { key, record }: Version, nowMs: number): void {
-  if (lockVerdict(record, nowMs) === 'free') return;
+function addLocks(locks: BucketLocks, { key, record }: Version, time: TrustedTime): void {
+  if (lockVerdict(record, time) === 'free') return;
   locks.first_key ??= key;
   if (record.legalHold === 'ON') locks.legal_holds += 1;
   const { until = '' } = record.retention ?? {};
-  if (!(Date.parse(until) > nowMs)) return;
+  if (lockVerdict({ ...record, legalHold: 'OFF' }, time) === 'free') return;
   locks.retained += 1;
   if (until > (locks.retained_until ?? '')) locks.retained_until = until;
 }

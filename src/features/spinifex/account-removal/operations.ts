@@ -81,7 +81,7 @@ class BucketDeletion {
     if (!(await this.#removal.isTerminating(account))) throw noSuchBucket(name);
     await this.#deleteSnapshots(account, attempt);
     const { snapshots, schedules } = await snapshotsOf(this.#parts, account);
-    const locked = snapshots.find((snapshot) => isLocked(snapshot, this.#parts.time.earliestMs()));
+    const locked = snapshots.find((snapshot) => isLocked(snapshot, this.#parts.time));
     if (locked !== undefined)
       throw notEmpty(name, `Snapshot ${locked.number} is locked until ${locked.lockedUntil}. ${SEE_STATUS}`);
     if (snapshots.length + schedules.length > 0) throw notEmpty(name, UNFINISHED);

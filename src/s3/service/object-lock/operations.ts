@@ -47,8 +47,8 @@ export const objectLockOperations = (parts: ServiceParts) => ({
         earliestRetentionMs(parts, request.ReplicaModified),
       );
       const bypass = await bypassesGovernance(parts, call, bucket, request);
-      await reviseVersion(parts, call, { request, action, bucket }, (now) => {
-        if (!mayRetain(now, retention, { nowMs: parts.time.earliestMs(), bypass }))
+      await reviseVersion(parts, call, { request, action, bucket }, (now, version) => {
+        if (!mayRetain(version, retention, { time: parts.time, bypass }))
           return isSupersededReplicaChange(now, retention, request) ? now : undefined;
         const { retention: _replaced, ...others } = now;
         return retention === undefined ? others : { ...others, retention };

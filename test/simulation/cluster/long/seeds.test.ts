@@ -32,6 +32,8 @@ const REGRESSIONS = {
     // The verdict is not Healthy while a shard is missing.
     'a write misses a node whose view stands still',
   ],
+  // A majority of wrong clocks deletes nothing.
+  'three-machines': ['all clocks have the same error'],
   // The verdict names the remedy for a recovered disk that has no kind.
   'four-machines': ['the system disk is lost'],
 };

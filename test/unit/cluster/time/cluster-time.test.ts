@@ -1,77 +1,14 @@
 import { describe, expect, test } from '@jest/globals';
-import { PredastoreError } from '../../../../src/base/core/errors.ts';
 import { DAY_MS } from '../../../../src/base/platform/clock.ts';
-import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { ClusterTime } from '../../../../src/cluster/time/cluster-time.ts';
-import { TestClock } from '../../../support/test-clock.ts';
-
-const START_MS = Date.parse('2030-01-01T00:00:00Z');
-const HOUR_MS = DAY_MS / 24;
-
-/**
- * One running node for each host address, whose first letter names the machine. `errorMs` makes the clock of
- * a node wrong.
- */
-async function site(...hosts) {
-  const real = new TestClock({ startMs: START_MS });
-  const nodes = hosts.map((host, at) => ({ id: at + 1, host, errorMs: 0 }));
-  const ask = async (subject, request) => {
-    const node = nodes[subject.split('.').at(-1) - 1];
-    if (node.time === undefined) throw new PredastoreError('peer-unreachable', 'no responders');
-    let reply;
-    node.onMessage({ data: Buffer.from(request), respond: (text) => (reply = text) });
-    return Buffer.from(reply);
-  };
-  const compare = () => Promise.all(nodes.map(async ({ time }) => time?.refresh()));
-  for (const node of nodes) {
-    node.start = async () => {
-      const bootMs = real.nowMs();
-      node.time = await ClusterTime.start({
-        connection: {
-          ask,
-          subscribe: (_subject, { onMessage }) => Object.assign(node, { onMessage, unsubscribe: () => {} }),
-        },
-        self: node.id,
-        bootId: `${node.host[0]}-${node.boots ?? 0}`,
-        nodes: () => nodes.filter(({ host }) => host !== 'gateway'),
-        file:
-          node.host === 'gateway'
-            ? undefined
-            : { read: async () => node.saved, write: async (saved) => void (node.saved = saved) },
-        clock: {
-          nowMs: () => real.nowMs() + node.errorMs,
-          monotonicMs: () => real.nowMs() - bootMs,
-          sleep: (delayMs, signal) => real.sleep(delayMs, signal),
-        },
-        logger: silentLogger,
-      });
-      await compare();
-    };
-    node.stop = async () => {
-      await node.time.stop();
-      node.time = undefined;
-    };
-    node.restart = async ({ offMs = 0, errorMs = node.errorMs }) => {
-      await node.stop();
-      real.skip(offMs);
-      node.errorMs = errorMs;
-      await node.start();
-    };
-    /** The errors of the earliest and the latest time. */
-    node.days = () =>
-      [node.time.earliestMs(), node.time.latestMs()].map((ms) => (ms - real.nowMs()) / DAY_MS);
-    node.ageDays = (sinceMs) => (node.time.earliestMs(sinceMs) - sinceMs) / DAY_MS;
-    await node.start();
-  }
-  real.skip(HOUR_MS);
-  return { real, nodes, node: nodes[0], compare };
-}
+import { HOUR_MS, site } from '../../../support/time-site.ts';
 
 describe('a single machine', () => {
-  test.each([0.5, 400])('does not count a jump of %d days, which leaves nothing behind', async (days) => {
+  test.each([40, 400])('does not count a jump of %d days, which leaves nothing behind', async (days) => {
     const { node } = await site('a');
     node.errorMs = days * DAY_MS;
     expect(node.days()).toEqual([0, days]);
+    expect(node.time.hold).toBeUndefined();
+    expect(node.time.hasPassed({ atMs: node.time.latestMs() })).toBe(false);
     expect(node.time.hold.remedy).toContain('predastore clock confirm');
     await node.restart({});
     expect(node.days()).toEqual([0, days]);
@@ -90,13 +27,39 @@ describe('a single machine', () => {
   );
 
   test('gains at most three days from any number of restarts', async () => {
-    const { node, real } = await site('a');
-    for (let starts = 1; starts <= 100; starts += 1) {
-      await node.restart({ errorMs: 2 * starts * DAY_MS });
-      real.skip(10 * DAY_MS);
-    }
+    const { node } = await site('a');
+    for (let starts = 1; starts <= 100; starts += 1) await node.restart({ errorMs: 2 * starts * DAY_MS });
     expect(node.days()).toEqual([3, 200]);
     expect(node.saved.gaps).toHaveLength(32);
+  });
+
+  test('gains three days for each day that it runs with an error of weeks, and reports the correction', async () => {
+    const { node, real } = await site('a');
+    node.errorMs = 30 * DAY_MS;
+    const earlyDays = [0, 1, 2, 100].map((days) => (real.skip(days * DAY_MS), node.days()[0]));
+    expect(earlyDays).toEqual([3, 6, 12, 30]);
+    node.errorMs = 0;
+    expect([node.days(), node.time.hold.reason]).toEqual([[0, 30], expect.stringContaining('went back')]);
+  });
+
+  test('ends the delay that release 0.6.0 has accumulated', async () => {
+    const { node, real } = await site('a');
+    await node.stop();
+    // That release took neither five days nor a suspension for ordinary, and merged gaps.
+    const gaps = [
+      [5, 0],
+      [1, 0],
+      [84, 84],
+    ].map(([days, plausible]) => ({
+      endMs: real.nowMs(),
+      lengthMs: days * DAY_MS,
+      plausibleMs: plausible * DAY_MS,
+    }));
+    node.saved = { provenMs: real.nowMs() - 90 * DAY_MS, gaps };
+    await node.start();
+    expect(node.days()).toEqual([-87, 0]);
+    real.skip(29 * DAY_MS);
+    expect(node.days()).toEqual([0, 0]);
   });
 
   test.each([400, -400])(
@@ -110,16 +73,6 @@ describe('a single machine', () => {
       expect([oldMs, newMs].map(node.ageDays)).toEqual([30, 30]);
     },
   );
-
-  test('that is off every night does not fall further and further behind its new objects', async () => {
-    const { node, real } = await site('a');
-    for (let day = 0; day < 1000; day += 1) {
-      await node.restart({ offMs: DAY_MS / 2 });
-      real.skip(DAY_MS / 2);
-    }
-    for (const days of [100, 800])
-      expect(node.ageDays(real.nowMs() - days * DAY_MS)).toBeGreaterThan(days / 3);
-  });
 
   test('dates no object by a clock that went far back, and ends no lock before that clock does', async () => {
     const { node } = await site('a');
@@ -161,9 +114,9 @@ describe('a single machine', () => {
 
   test('counts a long downtime once the operator confirms the same time', async () => {
     const { node, real } = await site('a');
-    await node.restart({ offMs: 30 * DAY_MS });
+    await node.restart({ offMs: 40 * DAY_MS });
     await expect(node.time.answer({ confirm_ms: real.nowMs() - DAY_MS })).rejects.toThrow('by 24 h');
-    expect([node.days(), node.time.notReady]).toEqual([[-30, 0], undefined]);
+    expect([node.days(), node.time.notReady]).toEqual([[-40, 0], undefined]);
     await node.time.answer({ confirm_ms: real.nowMs() });
     expect([node.days(), node.saved]).toEqual([[0, 0], { provenMs: real.nowMs(), gaps: [] }]);
   });
@@ -185,7 +138,8 @@ describe('nodes with their own addresses on one machine', () => {
     node.saved = undefined;
     for (const one of nodes) await Object.assign(one, { boots: 1 }).start();
     for (const one of nodes) expect(one.days()[0]).toBe(-400);
-    expect(node.time.hold.remedy).not.toContain('majority');
+    node.time.hasPassed({ atMs: real.nowMs() });
+    expect(node.time.hold.remedy).not.toContain('other machines');
     await node.time.answer({ confirm_ms: real.nowMs() });
     await compare();
     for (const one of nodes) expect(one.days()[0]).toBe(0);
@@ -267,13 +221,90 @@ describe('several machines', () => {
     expect(nodes[1].days()[1]).toBe(0);
   });
 
-  test('that agree need no operator after two years', async () => {
-    const { node, nodes } = await site('a', 'b');
-    await nodes[1].stop();
+  test('need no operator if one was off for two years while another one ran', async () => {
+    const { node } = await site('a', 'b');
     await node.restart({ offMs: 730 * DAY_MS });
-    expect(node.days()).toEqual([-730, 0]);
-    await nodes[1].start();
     expect(node.days()).toEqual([0, 0]);
+  });
+
+  test('count no downtime and close no gap until another machine has the same time', async () => {
+    const { node, nodes, real } = await site('a', 'b', 'c');
+    for (const one of nodes) await one.stop();
+    node.errorMs = 20 * DAY_MS;
+    await node.start();
+    real.skip(10 * DAY_MS);
+    expect(node.days()[0]).toBeLessThan(0.005);
+  });
+
+  test('outvote a machine whose saved time is as wrong as its clock, also after a weekend', async () => {
+    const { nodes, real, compare } = await site('a', 'b', 'c');
+    for (const one of nodes) await one.stop();
+    real.skip(2 * DAY_MS);
+    Object.assign(nodes[2], {
+      errorMs: 400 * DAY_MS,
+      saved: { provenMs: real.nowMs() + 400 * DAY_MS, gaps: [] },
+    });
+    for (const one of nodes.toReversed()) await one.start();
+    for (const one of nodes) expect(one.days()[0]).toBe(0);
+    real.skip(DAY_MS);
+    await compare();
+    for (const one of nodes) expect([one.days(), one.time.hold]).toEqual([[0, 0], undefined]);
+  });
+
+  test('outvote a clock after a small step back of all clocks', async () => {
+    const { node, nodes, compare } = await site('a', 'b', 'c');
+    for (const one of nodes) one.errorMs = -0.25 * DAY_MS;
+    await compare();
+    node.errorMs = 400 * DAY_MS;
+    await compare();
+    for (const one of nodes) expect(one.days()).toEqual([-0.25, -0.25]);
+  });
+
+  test('tell a machine that starts later of the downtime that wrong clocks have hidden', async () => {
+    const { node, nodes, real, compare } = await site('a', 'b', 'c');
+    for (const one of nodes) await one.stop();
+    real.skip(20 * DAY_MS);
+    for (const one of nodes.slice(0, 2)) await Object.assign(one, { errorMs: -200 * DAY_MS }).start();
+    real.skip(DAY_MS);
+    const storedMs = node.time.latestMs();
+    await compare();
+    for (const one of nodes) one.errorMs = 0;
+    await compare();
+    await nodes[2].start();
+    await nodes[2].restart({});
+    real.skip(7 * DAY_MS);
+    await compare();
+    for (const one of nodes) expect(one.ageDays(storedMs)).toBe(7);
+  });
+
+  test('keep a long gap that follows a holiday, although one machine is off for days', async () => {
+    const { nodes, real, compare } = await site('a', 'b', 'c');
+    for (const one of nodes) await one.stop();
+    real.skip(21 * DAY_MS);
+    for (const one of nodes) await one.start();
+    for (const one of nodes) one.errorMs = 40 * DAY_MS;
+    await compare();
+    await nodes[2].restart({ offMs: 4 * DAY_MS });
+    real.skip(30 * DAY_MS);
+    await compare();
+    for (const one of nodes) expect(one.days()).toEqual([0, 40]);
+  });
+
+  test('keep a gateway from following their clocks back', async () => {
+    const { node, nodes, compare } = await site('gateway', 'a', 'b');
+    for (const one of nodes) one.errorMs = -200 * DAY_MS;
+    await compare();
+    expect(node.days()[1]).toBe(0);
+  });
+
+  test('keep a confirmation of an earlier time, also on a node that was off meanwhile', async () => {
+    const { nodes, real, compare } = await site('a', 'b', 'c');
+    for (const one of nodes) one.errorMs = -400 * DAY_MS;
+    await nodes[2].stop();
+    await nodes[0].time.answer({ confirm_ms: real.nowMs() - 400 * DAY_MS });
+    await nodes[2].start();
+    await compare();
+    for (const one of nodes) expect([one.days(), one.time.hold]).toEqual([[-400, -400], undefined]);
   });
 
   test.each(['aaa', 'aab', 'aaabc'])('have one vote each, with the nodes %s', async (hosts) => {

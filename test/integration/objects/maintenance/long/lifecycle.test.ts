@@ -278,7 +278,8 @@ describe('expiration', () => {
     const timeline = new Timeline(stale, saved, () => {});
     const { lifecycle } = node({ gate: new DeletionGate(timeline) });
     await lifecycle.pass();
-    timeline.confirm('peers', stale.nowMs() - stale.monotonicMs(), 30 * DAY_MS);
+    timeline.choose(30 * DAY_MS);
+    timeline.confirm(stale.nowMs() - stale.monotonicMs());
     clock.skip(DAY_MS);
     await lifecycle.pass();
     expect(await listed(bucket)).toEqual(['a marker', 'a old']);
@@ -415,6 +416,29 @@ describe('passes', () => {
     expect([await listed(aged), await listed(dated)]).toEqual([[], ['before', 'since']]);
   });
 
+  test('continue after a key and a bucket that keep failing, and are repeated once', async () => {
+    const ruled = [];
+    for (let count = 0; count < 3; count += 1) ruled.push(await bucketWith([{ Expiration: { Days: 1 } }]));
+    const [first, unreadable, last] = ruled.sort((one, other) => (one.name < other.name ? -1 : 1));
+    for (const bucket of ruled) for (const key of ['a', 'b', 'c']) await write(bucket, key);
+    clock.skip(2 * DAY_MS);
+    const store = createObjectStore(context);
+    const fail = () => Promise.reject(new Error('damaged'));
+    const { lifecycle } = node({
+      objects: {
+        listVersions: (query) =>
+          query.bucket.id === unreadable.id ? fail() : store.listVersions({ ...query, limit: 1 }),
+        remove: (request) =>
+          request.bucket.id === first.id && request.key === 'a' ? fail() : store.remove(request),
+      },
+    });
+    const message = `could not be applied to "a" in the bucket ${first.name}: damaged`;
+    await expect(lifecycle.pass()).rejects.toThrow(message);
+    expect([await listed(first), await listed(last)]).toEqual([['a'], []]);
+    await expect(lifecycle.pass()).rejects.toThrow(message);
+    await lifecycle.pass();
+  });
+
   test('of a dead node are resumed by another node once its lease has expired', async () => {
     const bucket = await bucketWith([{ Expiration: { Days: 1 } }]);
     for (let at = 0; at < 750; at += 1) await write(bucket, `k${String(at).padStart(4, '0')}`);
@@ -427,7 +451,9 @@ describe('passes', () => {
         remove: (request) => {
           removed += 1;
           clock.skip(10); // so that the position is written down on the way
-          return removed > 700 ? Promise.reject(new Error('the machine is gone')) : objects.remove(request);
+          if (removed <= 700) return objects.remove(request);
+          first.stop.abort(new Error('the machine is gone'));
+          return Promise.reject(first.stop.signal.reason);
         },
       },
     });
