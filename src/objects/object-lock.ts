@@ -66,7 +66,7 @@ export function defaultRetention(
   return { mode: rule.Mode, until: new Date(createdMs + periodMs).toISOString() };
 }
 
-/** A default retention ends whole days after the arrival, to the millisecond. A client has chosen any other end. */
+/** A default retention ends whole days after the arrival, to the millisecond. Any other end is a date. */
 function isOver(version: Lock, { until }: RetentionRecord, time: TrustedTime): boolean {
   const [atMs, sinceMs] = [Date.parse(until), ageStartMs(version)];
   return time.hasPassed({ atMs, sinceMs, isDate: (atMs - sinceMs) % DAY_MS !== 0 });

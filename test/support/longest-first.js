@@ -2,10 +2,10 @@
 // the other. Jest itself knows durations only from an earlier run.
 
 import { readFileSync } from 'node:fs';
-import { relative } from 'node:path';
+import { join, relative } from 'node:path';
 import Sequencer from '@jest/test-sequencer';
 
-const DURATIONS = JSON.parse(readFileSync(new URL('../durations.json', import.meta.url), 'utf8'));
+const DURATIONS = JSON.parse(readFileSync(join(import.meta.dirname, '../durations.json'), 'utf8'));
 
 function rankOf({ path, context }) {
   const file = relative(context.config.rootDir, path);

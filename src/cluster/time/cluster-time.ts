@@ -1,5 +1,5 @@
-// Keeps the trusted time of a node: chooses the clock that its timeline reads, saves the timeline, and says what
-// is wrong. A majority only chooses the clock, because the machines of a site can share one error.
+// Keeps the trusted time of a node: chooses the clock that its timeline reads, saves the timeline, and says
+// what is wrong. A majority only chooses the clock, because the machines of a site can share one error.
 
 import { durationText } from '../../base/core/amounts.ts';
 import { messageOf } from '../../base/core/errors.ts';
@@ -126,10 +126,14 @@ export class ClusterTime extends Timeline {
   /** Compares the clocks now. */
   async refresh(): Promise<void> {
     const comparison = await this.#peers.compare();
-    if (comparison === undefined) return this.#task.wake();
+    if (comparison === undefined) {
+      this.#task.wake();
+      return;
+    }
     // This reading also notices a jump, which ends `#isSteady`.
     const isSaved = Math.abs(this.saved.provenMs - this.#savedMs) < SAVE_INTERVAL_MS;
     this.#chooseClock(comparison);
+    if (this.#disputeMs !== 0 || this.lasting.setBackMs > 0) this.extendGaps();
     this.#shareProof(comparison);
     const { problem } = this;
     if (problem !== undefined && !this.#wasWrong)
@@ -167,17 +171,19 @@ export class ClusterTime extends Timeline {
     const steady = this.#isSteady ? undefined : readings.find(({ isSteady }) => isSteady);
     const othersMs = agreedMs ?? steady?.clockMs;
     const far = readings.filter(({ clockMs, isSteady }) => !isNear(clockMs) && (isSteady || !this.#isSteady));
-    const farMs = othersMs === undefined ? far.map(({ clockMs }) => clockMs) : [];
+    const farMs = far.map(({ clockMs }) => clockMs);
     this.#isAgreed = agreedMs !== undefined;
-    this.#disputeMs = farMs.length === 0 ? 0 : Math.min(...farMs);
+    this.#disputeMs = othersMs === undefined && far.length > 0 ? Math.min(...farMs) : 0;
     this.#othersOriginMs = othersMs === undefined ? undefined : wallOriginMs + othersMs;
-    // While nothing shows which clock is right, the latest one gives the safest dates.
-    if (othersMs !== undefined || farMs.length > 0 || !this.isBacked)
-      this.choose(othersMs ?? Math.max(0, ...farMs));
-    if (othersMs !== undefined) this.#isSteady = isNear(othersMs);
-    this.isBacked =
-      farMs.length === 0 && (this.isBacked || othersMs !== undefined || this.#peers.machines === 1);
-    if (farMs.length > 0 || this.lasting.setBackMs > 0) this.extendGaps();
+    if (othersMs !== undefined) {
+      this.choose(othersMs);
+      this.#isSteady = isNear(othersMs);
+      this.isBacked = true;
+    } else if (far.length > 0 || !this.isBacked) {
+      // While nothing shows which clock is right, the latest one gives the safest dates.
+      this.choose(Math.max(0, ...farMs));
+      this.isBacked = far.length === 0 && this.#peers.machines === 1;
+    }
   }
 
   /** What a node with the chosen clock has proven or distrusts holds for all. */
@@ -185,18 +191,22 @@ export class ClusterTime extends Timeline {
     const chosenMs = (this.#othersOriginMs ?? wallOriginMs) - wallOriginMs;
     const peers = readings.filter(({ clockMs }) => isNear(clockMs - chosenMs));
     const aheadMs = this.saved.provenMs - this.#parts.clock.nowMs() - chosenMs;
-    // A gateway has no time of its own, and an empty store has nothing to protect.
-    const mayGoBack =
-      peers.some(({ isSteady, provenMs }) => isSteady && isNear(provenMs - chosenMs)) ||
-      (this.#parts.file === undefined &&
-        peers.every(({ provenMs }) => provenMs - chosenMs <= CLOCK_DIFFERENCE_MAX_MS)) ||
-      this.isStoreEmpty();
-    if (aheadMs > CLOCK_DIFFERENCE_MAX_MS && this.isBacked && mayGoBack) this.confirm(wallOriginMs);
+    if (aheadMs > CLOCK_DIFFERENCE_MAX_MS && this.#mayGoBack(peers, chosenMs)) this.confirm(wallOriginMs);
     else if (this.#isNew || !this.#isSteady || !isNear(aheadMs))
       for (const { provenMs } of peers) this.raiseTo(wallOriginMs + provenMs);
     this.distrust(Math.max(...peers.map(({ hiddenMs }) => hiddenMs)));
     if (this.#isNew && this.isBacked && this.saved.provenMs < KNOWN_TIME_MS_MIN) this.confirm(wallOriginMs);
     this.#isNew &&= !this.isBacked;
+  }
+
+  /** Another node has accepted the chosen clock, or there is nothing to protect. A gateway follows all. */
+  #mayGoBack(peers: Comparison['readings'], chosenMs: number): boolean {
+    if (!this.isBacked) return false;
+    if (this.#parts.file === undefined)
+      return peers.every(({ provenMs }) => provenMs - chosenMs <= CLOCK_DIFFERENCE_MAX_MS);
+    return (
+      peers.some(({ isSteady, provenMs }) => isSteady && isNear(provenMs - chosenMs)) || this.isStoreEmpty()
+    );
   }
 
   async #confirm(trueMs: number): Promise<void> {

@@ -1,8 +1,8 @@
-// Tests the readings of a clock against the monotonic clock. Time that only the clock claims is a gap, whether
-// it was downtime, a suspension or a jump. docs/reference/clocks.md states the rule and its limits.
+// Tests the readings of a clock against the monotonic clock. Time that only the clock claims is a gap,
+// whether it was downtime, a suspension or a jump. docs/reference/clocks.md states the rule and its limits.
 //
 // Invariants:
-//   1. The proven time advances by the monotonic clock of some node. Beyond that, only running closes an ordinary gap, at
+//   1. The proven time advances by the monotonic clock of some node. Running also closes an ordinary gap, at
 //      CATCH_UP_RATE. Any other gap stays until the clock returns or the operator confirms it.
 //   2. At most AT_ONCE_MS of the open gaps count, so restarts gain nothing.
 //   3. `latestMs` follows the clock back by at most SET_BACK_MS_MAX, so new objects do not look old later.
@@ -27,7 +27,7 @@ const GAPS_MAX = 32;
 interface Gap {
   /** The reading of the clock after it. */
   readonly endMs: number;
-  /** 0 marks a clock that was far behind. Objects were dated without the next gap, so that is not ordinary. */
+  /** 0 marks a clock that was far behind. Objects were dated without the next gap, so that must stay. */
   readonly lengthMs: number;
   /** The part of the length that is ordinary. */
   readonly plausibleMs: number;
@@ -71,7 +71,7 @@ export class Timeline implements TrustedTime {
     return { provenMs: Math.floor(this.#originMs + this.#clock.monotonicMs()), gaps: [...this.#gaps] };
   }
 
-  /** What only a correction or the operator ends: a step back of the clock, and gaps that are not ordinary. */
+  /** What only a correction or the operator ends: a step back, and the gaps that are not ordinary. */
   get lasting(): { readonly setBackMs: number; readonly lastingMs: number; readonly isOverdue: boolean } {
     this.#read();
     const { lastingMs } = this.#delayOf(-Infinity);
@@ -112,7 +112,7 @@ export class Timeline implements TrustedTime {
     this.#differenceMs = Math.round(differenceMs);
   }
 
-  /** Takes the chosen clock for right. `wallOriginMs` is the clock of this machine minus the monotonic one. */
+  /** Takes the chosen clock for right. `wallOriginMs` is this machine's clock minus the monotonic one. */
   confirm(wallOriginMs: number): void {
     this.#originMs = wallOriginMs + this.#correctionMs;
     this.#gaps = [];
@@ -174,6 +174,11 @@ export class Timeline implements TrustedTime {
       this.#onJump();
     }
     const readingMs = wallMs + this.#correctionMs;
+    this.#record(readingMs, monotonicMs);
+    return readingMs;
+  }
+
+  #record(readingMs: number, monotonicMs: number): void {
     const gapsMs = lengthOf(this.#gaps);
     const jumpMs = Math.round(readingMs - (this.#originMs + monotonicMs + gapsMs));
     const mayMark = this.#isMarked || monotonicMs > this.#startedMs + STARTING_MS;
@@ -183,7 +188,6 @@ export class Timeline implements TrustedTime {
     else if (jumpMs <= -JUMP_MS_MIN) this.#behindMs = this.#shorten(-jumpMs, Math.floor(readingMs));
     else if (this.#isMarked) this.#gaps.pop();
     if (this.#behindMs > SET_BACK_MS_MAX && mayMark && !this.#isMarked) this.#open(0, 0);
-    return readingMs;
   }
 
   get #isMarked(): boolean {
@@ -212,7 +216,7 @@ export class Timeline implements TrustedTime {
     this.#gaps.push({ endMs, lengthMs: lengthMs + moreMs, plausibleMs: plausibleMs + morePlausibleMs });
   }
 
-  /** Shortens the newest gaps, which then end by `nowMs`. Returns the part of `byMs` that they do not cover. */
+  /** Shortens the newest gaps, which then end by `nowMs`. Returns what they do not cover. */
   #shorten(byMs: number, nowMs = Infinity): number {
     const gap = byMs > 0 ? this.#gaps.pop() : undefined;
     if (gap === undefined) return byMs;

@@ -8,8 +8,8 @@ import { PredastoreError } from '../../base/core/errors.ts';
  */
 const OLDEST = { major: 2, minor: 14 } as const;
 /**
- * The version that the packages and images include. Older ones may delete a stream if one of its files fails to
- * open once.
+ * The version that the packages and images include. Older ones may delete a stream if one of its files fails
+ * to open once.
  */
 export const SUPPLIED_SERVER = '2.15.3';
 const VERSION = /(\d+)\.(\d+)\.(\d+)/;

@@ -84,23 +84,20 @@ async function withWrongClock(
   const context = chance.chance(0.6) ? await onLeader(drawn) : drawn;
   const [hosts, lastMs] = [all ?? [context.host], errorsMs.at(-1)!];
   const isOutvoted = all === undefined && site.hosts.length >= 3;
-  // An error that all machines share for less than a month looks like downtime.
-  const isOrdinary = hosts.length === site.hosts.length && lastMs > 0 && lastMs <= ORDINARY_MS_MAX;
+  // Without a majority, locks and dates follow a clock that is behind.
+  const isUnattended = chance.chance(0.3) && (lastMs > 0 || isOutvoted);
+  const limits = limitsOf(site.hosts.length, all !== undefined, lastMs);
   const allowEarly = (earlyMs: number) =>
     clients.do(({ dated }) => (dated.earlyMsMax = Math.max(dated.earlyMsMax, earlyMs)));
-  if (!isOutvoted && (all === undefined || isOrdinary))
-    await allowEarly(AT_ONCE_MS + (lastMs < 0 ? SET_BACK_MS_MAX : 0));
-  // The nodes catch up during the minutes of this episode, too.
-  if (isOrdinary) await allowEarly(Math.min(lastMs, AT_ONCE_MS + CATCH_UP_RATE * 60 * MINUTE_MS));
+  await allowEarly(limits.earlyMs);
   await clients.do(({ dated }) => dated.add());
   for (const errorMs of errorsMs) {
     await setClocks(context, hosts, errorMs, errorsMs.length > 1 || chance.chance(0.5));
     await site.time.sleep(RULES_RUN_MS);
     await clients.do(({ dated }) => dated.look());
   }
-  // Without a majority, locks and dates follow a clock that is behind.
-  const isUnattended = chance.chance(0.3) && (lastMs > 0 || isOutvoted);
-  if (isUnattended && isOrdinary) await allowEarly(lastMs);
+  const isCaughtUp = isUnattended && limits.isOrdinary;
+  if (isCaughtUp) await allowEarly(lastMs);
   if (isUnattended) await leaveUnattended(context);
   await clients.do(({ dated }) => dated.add({ isClockWrong: true }));
   if (chance.chance(0.6)) await context.type('backups', 'start');
@@ -111,8 +108,17 @@ async function withWrongClock(
   await clients.check();
   await operator.settle();
   // The trusted time has caught up with the wrong clocks, and does not go back by itself.
-  if (isUnattended && isOrdinary) await operator.confirmClock();
+  if (isCaughtUp) await operator.confirmClock();
   if (chance.chance(0.6)) await CLOCKS['days pass']!(context);
+}
+
+/** How early the error of one clock, or of all clocks, may make a deletion within an episode. */
+function limitsOf(machines: number, isShared: boolean, errorMs: number) {
+  // An error of all machines looks like downtime, and the nodes catch up during the episode.
+  if ((isShared || machines === 1) && errorMs > 0 && errorMs <= ORDINARY_MS_MAX)
+    return { isOrdinary: true, earlyMs: AT_ONCE_MS + CATCH_UP_RATE * 60 * MINUTE_MS };
+  if (isShared || machines >= 3) return { isOrdinary: false, earlyMs: 0 };
+  return { isOrdinary: false, earlyMs: AT_ONCE_MS + (errorMs < 0 ? SET_BACK_MS_MAX : 0) };
 }
 
 async function onLeader(context: Context): Promise<Context> {
