@@ -19,6 +19,7 @@ import {
   ENTRY,
   NO_READ_CACHE,
   nodeBusOf,
+  natsServerPath,
   NodeProcesses,
   PORTS,
   PREDASTORE,
@@ -60,6 +61,8 @@ export interface FaultClusterOptions {
   readonly processFlags?: readonly string[];
   /** The built `s3d.js` that the nodes run at first. Default: that of this checkout. */
   readonly entry?: string;
+  /** The nats-server of that build. Default: that of this checkout. */
+  readonly natsServer?: string;
   /**
    * Adds two machines with links of their own. One has a gateway without storage, and stands for the place of
    * NATS clients. The other stands for the shared NATS server, which really listens on this port of 127.0.0.1.
@@ -117,6 +120,7 @@ export class FaultCluster {
     const cluster = await NodeProcesses.create(fileOf(0), {
       configFileOf: fileOf,
       entry: options.entry ?? ENTRY,
+      environment: options.natsServer === undefined ? {} : { NATS_SERVER_BIN: options.natsServer },
       processFlags: options.processFlags ?? NODE_PROCESS_FLAGS,
     });
     const ports = { tcp: [PORTS.nats, PORTS.routes, PORTS.shards], udp: [PORTS.shards] };
@@ -174,10 +178,12 @@ export class FaultCluster {
   /** Starts a node that is down, and does not wait until it is ready. */
   async launch(node: number): Promise<void> {
     if (this.#isClosed) throw new Error(`node ${node} cannot be started: the cluster is closed`);
-    const { processFlags = NODE_PROCESS_FLAGS, entry } = this.cluster.options;
+    const { processFlags = NODE_PROCESS_FLAGS, entry, environment } = this.cluster.options;
+    const upgraded = this.#upgraded.has(node) ? { NATS_SERVER_BIN: await natsServerPath() } : {};
     const launcher = new LocalCluster({
       ...this.cluster.options,
       entry: this.#upgraded.get(node) ?? entry,
+      environment: { ...environment, ...upgraded },
       processFlags: [...processFlags, ...this.clocks.processFlags(node)],
     });
     await launcher.start(nodeId(node));

@@ -5,6 +5,7 @@ import { equal, match, ok } from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import { CLUSTER_VERSION } from '../../../src/contracts/cluster-version.ts';
 import { TEST_CREDENTIALS } from '../cluster.ts';
 import { md5 } from '../faults/bodies.ts';
 import { CallLog, pause, textOf } from '../faults/call-log.ts';
@@ -34,6 +35,7 @@ const { values, positionals } = parseArgs({
     seed: { type: 'string', default: String(Date.now()) },
     light: { type: 'boolean', default: false },
     'one-way': { type: 'boolean', default: false },
+    'old-server': { type: 'string' },
     report: { type: 'string' },
   },
 });
@@ -43,6 +45,7 @@ if (checkout === undefined || positionals.length > 1)
 const entry = join(resolve(checkout), 'dist/src/bin/s3d.js');
 if (!existsSync(entry)) throw new Error(`${entry} is missing: run \`make build\` in that checkout`);
 
+const versionsFile = join(resolve(checkout), 'dist/src/contracts/cluster-version.js');
 const { seed } = values;
 const chance = new SeededChance(seed);
 tell(`seed ${seed}`);
@@ -52,6 +55,7 @@ const cluster = await FaultCluster.start({
   hasReadCache: true,
   ...shape,
   entry,
+  natsServer: values['old-server'],
   config: SHORTEST_GRACES,
   chance: chance.fork('cluster'),
 });
@@ -63,6 +67,9 @@ const load = values.light ? LIGHT_LOAD : USUAL_LOAD;
 const archive = new ClientGroup({ name: 'archive', wires, load, chance: chance.fork('archive') });
 const clients = new ClientGroup({ name: 'live', wires, load, chance: chance.fork('live') });
 let featureUses = 0;
+/** Both builds have the same cluster version, so there is nothing to finalize. */
+const isSameVersion =
+  existsSync(versionsFile) && (await import(versionsFile)).CLUSTER_VERSION === CLUSTER_VERSION;
 
 await superviseRun(cluster, upgrade, values.report);
 
@@ -77,7 +84,7 @@ async function upgrade(): Promise<RunReport> {
       .map((node): Stage => [`node ${node} upgraded`, () => upgradeNodes([node])]),
     ['the new version, stream truncated', truncate],
     ...(values['one-way'] ? [] : wayBack()),
-    ['finalized', finalize],
+    ...(isSameVersion ? [] : [['finalized', finalize] as const]),
   ];
   const problems: string[] = [];
   for (const [name, work] of stages) {
@@ -159,6 +166,7 @@ async function finalize(): Promise<void> {
 }
 
 async function requireRefusal(state: string): Promise<void> {
+  if (isSameVersion) return;
   await untilState(state);
   const { isOk, text } = await cluster.predastore('upgrade', 'finalize');
   ok(!isOk, `finalize was not refused: ${text}`);
