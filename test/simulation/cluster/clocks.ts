@@ -83,10 +83,8 @@ async function withWrongClock(
   const { site, clients, chance, operator } = drawn;
   const context = chance.chance(0.6) ? await onLeader(drawn) : drawn;
   const [hosts, lastMs] = [all ?? [context.host], errorsMs.at(-1)!];
-  const isOutvoted = all === undefined && site.hosts.length >= 3;
-  // Without a majority, locks and dates follow a clock that is behind.
-  const isUnattended = chance.chance(0.3) && (lastMs > 0 || isOutvoted);
   const limits = limitsOf(site.hosts.length, all !== undefined, lastMs);
+  const isUnattended = chance.chance(0.3) && limits.rulesRun;
   const allowEarly = (earlyMs: number) =>
     clients.do(({ dated }) => (dated.earlyMsMax = Math.max(dated.earlyMsMax, earlyMs)));
   await allowEarly(limits.earlyMs);
@@ -114,11 +112,13 @@ async function withWrongClock(
 
 /** How early the error of one clock, or of all clocks, may make a deletion within an episode. */
 function limitsOf(machines: number, isShared: boolean, errorMs: number) {
+  // Without a majority, locks and dates follow a clock that is behind.
+  const rulesRun = errorMs > 0 || (!isShared && machines >= 3);
   // An error of all machines looks like downtime, and the nodes catch up during the episode.
   if ((isShared || machines === 1) && errorMs > 0 && errorMs <= ORDINARY_MS_MAX)
-    return { isOrdinary: true, earlyMs: AT_ONCE_MS + CATCH_UP_RATE * 60 * MINUTE_MS };
-  if (isShared || machines >= 3) return { isOrdinary: false, earlyMs: 0 };
-  return { isOrdinary: false, earlyMs: AT_ONCE_MS + (errorMs < 0 ? SET_BACK_MS_MAX : 0) };
+    return { rulesRun, isOrdinary: true, earlyMs: AT_ONCE_MS + CATCH_UP_RATE * 60 * MINUTE_MS };
+  if (isShared || machines >= 3) return { rulesRun, isOrdinary: false, earlyMs: 0 };
+  return { rulesRun, isOrdinary: false, earlyMs: AT_ONCE_MS + (errorMs < 0 ? SET_BACK_MS_MAX : 0) };
 }
 
 async function onLeader(context: Context): Promise<Context> {
