@@ -42,7 +42,7 @@ export class ClusterTime extends Timeline {
   #isStopped = false;
   #wasWrong = false;
   #isAgreed = false;
-  /** A majority or the operator has agreed with the clock of this machine, which has not jumped since. */
+  /** Other nodes or the operator have agreed with the clock of this machine, which has not jumped since. */
   #isSteady = false;
   #isNew: boolean;
   /** How far another machine is ahead, while nothing shows which clock is right. Otherwise 0. */
@@ -173,16 +173,18 @@ export class ClusterTime extends Timeline {
     const far = readings.filter(({ clockMs, isSteady }) => !isNear(clockMs) && (isSteady || !this.#isSteady));
     const farMs = far.map(({ clockMs }) => clockMs);
     this.#isAgreed = agreedMs !== undefined;
-    this.#disputeMs = othersMs === undefined && far.length > 0 ? Math.min(...farMs) : 0;
-    this.#othersOriginMs = othersMs === undefined ? undefined : wallOriginMs + othersMs;
+    [this.#disputeMs, this.#othersOriginMs] = [0, undefined];
     if (othersMs !== undefined) {
+      this.#othersOriginMs = wallOriginMs + othersMs;
       this.choose(othersMs);
       this.#isSteady = isNear(othersMs);
       this.isBacked = true;
     } else if (far.length > 0 || !this.isBacked) {
+      if (far.length > 0) this.#disputeMs = Math.min(...farMs);
       // While nothing shows which clock is right, the latest one gives the safest dates.
       this.choose(Math.max(0, ...farMs));
       this.isBacked = far.length === 0 && this.#peers.machines === 1;
+      this.#isSteady ||= this.isBacked && readings.length > 1;
     }
   }
 

@@ -155,6 +155,13 @@ describe('nodes with their own addresses on one machine', () => {
     for (const one of nodes) expect(one.days()[0]).toBeLessThanOrEqual(0);
   });
 
+  test('of two, correct the one whose clock jumps alone, as in a cloned machine', async () => {
+    const { node, nodes, compare } = await site('a1', 'a2');
+    node.errorMs = 400 * DAY_MS;
+    await compare();
+    for (const one of nodes) expect(one.days()).toEqual([0, 0]);
+  });
+
   test('outvote one of them whose clock proves to be another one', async () => {
     const { node, nodes } = await site('a1', 'a2', 'a3');
     for (const one of nodes) await one.stop();
