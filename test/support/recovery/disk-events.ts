@@ -16,7 +16,7 @@ import { PLAIN, VERSIONED } from './ledger.ts';
 
 interface DiskFault {
   readonly begin: (disk: FaultyDisk) => void;
-  /** Runs every second while clients write. */
+  /** Runs five times a second while clients write. */
   readonly renew?: (disk: FaultyDisk) => void;
   readonly end: (disk: FaultyDisk, machine: Machine) => Promise<void> | void;
   /** Without clients, only the node's own probes can notice the fault. */
@@ -115,10 +115,10 @@ async function expectNotCounted(site: Deployment, verdict, victim: Machine, entr
 }
 
 /** Writes mostly delete markers, which a full disk does not stop. Returns the function that stops. */
-function keepWriting(machine: Machine, everySecond: () => void): () => Promise<void> {
+function keepWriting(machine: Machine, renew: () => void): () => Promise<void> {
   const s3 = machine.s3();
   const stopping = new AbortController();
-  const timer = setInterval(everySecond, 1_000);
+  const timer = setInterval(renew, 200);
   const writing = (async () => {
     for (let count = 0; !stopping.signal.aborted; count += 1) {
       const command =
