@@ -38,11 +38,14 @@ Object.assign(process.env, {
 });
 
 const fileLog = process.env.TEST_FILE_LOG;
+// From scripts/test/run-tests.ts. Jest would repeat hundreds of arguments in its summary.
+const files = process.env.TEST_FILES?.split('\n');
+delete process.env.TEST_FILES;
 
 export default {
   testEnvironment: '<rootDir>/test/support/environment.js',
   roots: ['<rootDir>/test'],
-  testMatch: ['**/*.test.ts'],
+  testMatch: files?.map((file) => `<rootDir>/${file}`) ?? ['**/*.test.ts'],
   setupFiles: ['<rootDir>/test/support/loopback-only.ts', '<rootDir>/test/support/forget-contexts.ts'],
   setupFilesAfterEnv: ['<rootDir>/test/support/equal-bytes.ts'],
   extensionsToTreatAsEsm: ['.ts'],

@@ -39,7 +39,7 @@ export function runFiles(files: readonly string[], variables: NodeJS.ProcessEnv 
   ];
   return groups
     .filter((group) => group.length > 0)
-    .map((group) => runProgram(['npm', 'test', '--silent', '--', '--runTestsByPath', ...group], variables))
+    .map((group) => runProgram(['npm', 'test', '--silent'], { ...variables, TEST_FILES: group.join('\n') }))
     .every(Boolean);
 }
 
