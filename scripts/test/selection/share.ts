@@ -15,9 +15,9 @@ export const FIXED_FILES = [
   'test/cluster/recovery/recover.test.ts',
 ];
 /** The sum of the durations of a share. Two workers need about half of it. */
-const SHARE_SECONDS = 720;
+const SHARE_SECONDS = 1_200;
 /** The part of it that the changed files cannot take. */
-const ROTATION_SECONDS = 240;
+const ROTATION_SECONDS = 400;
 
 export interface ShareInput {
   /** All long files, sorted. */

@@ -5,7 +5,7 @@ import { chooseShare, FIXED_FILES } from '../../../scripts/test/selection/share.
 const others = Array.from({ length: 100 }, (_, at) => `test/cluster/area-${at % 10}/${at}.test.ts`).sort();
 const files = [...others, ...FIXED_FILES].sort();
 // One file is longer than the time of the rotation.
-const durations = Object.fromEntries(files.map((file, at) => [file, at === 50 ? 300 : 5 + ((at * 37) % 60)]));
+const durations = Object.fromEntries(files.map((file, at) => [file, at === 50 ? 450 : 5 + ((at * 37) % 60)]));
 const shareOf = (more) =>
   chooseShare({ files, durations, imports: new Map(), changed: [], turn: 0, ...more });
 const chosenFor = (reason, share) => [...share.keys()].filter((file) => share.get(file) === reason);
@@ -15,10 +15,10 @@ test.each([
   ['every file', files],
 ])('consecutive turns run every file within the budget, if %s has changed', (_what, changed) => {
   const seen = new Set();
-  for (let turn = 1000; turn < 1017; turn += 1) {
+  for (let turn = 1000; turn < 1010; turn += 1) {
     const chosen = [...shareOf({ changed, turn }).keys()];
     expect(chosen).toEqual(expect.arrayContaining(FIXED_FILES));
-    expect(secondsOf(chosen, durations)).toBeLessThanOrEqual(720);
+    expect(secondsOf(chosen, durations)).toBeLessThanOrEqual(1_200);
     for (const file of chosen) seen.add(file);
   }
   expect([...seen].sort()).toEqual(files);
