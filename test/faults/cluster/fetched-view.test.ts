@@ -31,7 +31,10 @@ test('a node without a view fetches one over the shard transport, and serves tru
   expect((await first.send({ method: 'PUT', path: '/kept' })).status).toBe(200);
   expect((await first.send({ method: 'PUT', path: '/kept/old', body: Buffer.from('old') })).status).toBe(200);
   await truncateStream(bus, 1_500, 120_000);
+  // The connection may use the server of the node that stops.
+  await bus.close();
   await cluster.stop(3);
+  bus = await cluster.nodeBus();
   await rm(join(cluster.directory, 'node-3', 'view'), { recursive: true });
   const asked = new Set();
   bus.control.subscribe('s3.view.*', { onMessage: (message) => asked.add(message.json().ask) });
