@@ -18,6 +18,7 @@ import { Limiter } from './limiter.ts';
 import { isInHole, punchHole } from './file-holes.ts';
 
 export const PAGE_BYTES = 4096;
+const { O_CREAT, O_EXCL, O_NOATIME, O_RDONLY, O_RDWR } = fs.constants;
 
 /**
  * Starts work of the native core that reads or writes many bytes of a file on another thread. It resolves
@@ -83,7 +84,7 @@ export interface OpenFile {
 }
 
 /** `read` and `update` need an existing file, and `create` a new one. Only `read` does not allow writes. */
-const OPEN_FLAGS = { read: 'r', update: 'r+', create: 'wx+' } as const;
+const OPEN_FLAGS = { read: O_RDONLY, update: O_RDWR, create: O_RDWR | O_CREAT | O_EXCL } as const;
 export type OpenMode = keyof typeof OPEN_FLAGS;
 
 export interface Files {
@@ -304,12 +305,19 @@ function shortWrite(): Error {
   return Object.assign(new Error('the disk accepted no more bytes; it may be full'), { code: 'ENOSPC' });
 }
 
+/**
+ * Without O_NOATIME, even a read from the page cache may write to the journal of the file system, and then
+ * blocks the main thread while the disk hangs. Only the owner of a file may use that flag.
+ */
 async function openNode(path: string, mode: OpenMode, directWriters: Limiter): Promise<OpenFile> {
-  const descriptor = await new Promise<number>((resolve, reject) =>
-    fs.open(path, OPEN_FLAGS[mode], FILE_MODE, (error, value) =>
-      isFailure(error) ? reject(error) : resolve(value),
-    ),
-  );
+  const open = (flags: number): Promise<number> =>
+    new Promise((resolve, reject) =>
+      fs.open(path, flags, FILE_MODE, (error, value) => (isFailure(error) ? reject(error) : resolve(value))),
+    );
+  const descriptor = await open(OPEN_FLAGS[mode] | O_NOATIME).catch((error: unknown) => {
+    if (systemCodeOf(error) !== 'EPERM') throw error;
+    return open(OPEN_FLAGS[mode]);
+  });
   return new NodeFile(descriptor, directWriters);
 }
 

@@ -11,10 +11,19 @@ import { DiskFile, GeneratedFile, type Attributes, type Caller, type OpenFile } 
 import { Stats } from './stats.ts';
 
 const { O_CREAT, O_EXCL, O_TRUNC, O_WRONLY, O_RDWR, O_DIRECTORY, R_OK, W_OK } = constants;
-const { O_APPEND, O_NOFOLLOW, O_NONBLOCK, O_DIRECT } = constants;
+const { O_APPEND, O_NOFOLLOW, O_NONBLOCK, O_DIRECT, O_NOATIME } = constants;
 const WRITING = O_WRONLY | O_RDWR;
 const KNOWN_FLAGS =
-  WRITING | O_CREAT | O_EXCL | O_TRUNC | O_DIRECTORY | O_APPEND | O_NOFOLLOW | O_NONBLOCK | O_DIRECT;
+  WRITING |
+  O_CREAT |
+  O_EXCL |
+  O_TRUNC |
+  O_DIRECTORY |
+  O_APPEND |
+  O_NOFOLLOW |
+  O_NONBLOCK |
+  O_DIRECT |
+  O_NOATIME;
 const UMASK = 0o022;
 const IRREGULAR = /^[^/]|^$|\/\/|\/\.\.?(\/|$)|.\/$/;
 
