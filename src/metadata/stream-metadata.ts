@@ -361,6 +361,10 @@ export class StreamMetadata {
     return this.#parts.feed.position;
   }
 
+  get isFenced(): boolean {
+    return this.#parts.trust.fenced;
+  }
+
   /** Why this node cannot answer reads from its view right now, as a full sentence; undefined if it can. */
   get viewProblem(): string | undefined {
     const { trust, view, feed } = this.#parts;

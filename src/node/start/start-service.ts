@@ -13,7 +13,7 @@ import {
   type OperationServerOptions,
 } from '../../net/bus/rpc/operation-server.ts';
 import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
-import { natsNodes, type Config } from '../../contracts/config/config.ts';
+import { natsNodes, storageNodes, type Config } from '../../contracts/config/config.ts';
 import type { LoginCallers } from '../../net/bus/rpc/operation-parts.ts';
 import type { OperationHandler } from '../../net/bus/rpc/operation.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
@@ -41,6 +41,7 @@ import { sharedNatsInForce } from '../../contracts/config/shared-nats-settings.t
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { present } from '../../base/core/assert.ts';
 import { predastoreVersion } from '../../base/platform/version.ts';
+import type { NodeClients } from '../../s3/own-node-first.ts';
 import type { ChangeFeed } from '../../s3/watch/change-feed.ts';
 import { WriteTokens } from '../../s3/service/objects/write-tokens.ts';
 import { startIam } from '../../features/iam/start-iam.ts';
@@ -70,6 +71,8 @@ interface ServerPlan {
   readonly writeTokens?: ServiceParts['writeTokens'];
 }
 
+type RunningServer = Pick<OperationServer, 'direct' | 'updateQueueGroups' | 'stop'>;
+
 export interface NodeReports {
   readonly adminHealth: () => Promise<ReplyOf<'AdminHealth'>>;
   readonly adminStatus: () => Promise<ReplyOf<'AdminStatus'>>;
@@ -90,7 +93,10 @@ export interface ServicePlan extends ServerPlan {
 export async function startService(
   plan: ServicePlan,
   runtime: Runtime,
-): Promise<Pick<OperationServer, 'direct' | 'stop'> & { readonly parts: ServiceParts }> {
+): Promise<
+  Omit<RunningServer, 'updateQueueGroups'> &
+    Pick<NodeClients, 'isWithdrawn'> & { readonly parts: ServiceParts }
+> {
   const { features } = plan;
   const parts = servicePartsOf(plan, runtime);
   const { keyUses } = features.started(startIam);
@@ -102,7 +108,14 @@ export async function startService(
   const server = await serveEverywhere({ ...plan, logins, writeTokens: parts.writeTokens }, table, runtime);
   return {
     parts,
-    direct: server.direct.bind(server),
+    direct: server.direct,
+    isWithdrawn: () => {
+      // A node with fenced metadata knows that the others may answer from an older state.
+      if (ownProblemOf(plan) === undefined || plan.metadata.isFenced) return false;
+      // Otherwise NATS would hand the next request back to this node.
+      server.updateQueueGroups();
+      return storageNodes(plan.config).some(({ id }) => id !== plan.self);
+    },
     stop: async (drainMs) => {
       keyUses.stop();
       await server.stop(drainMs);
@@ -229,7 +242,7 @@ async function serveEverywhere(
   plan: ServerPlan & Pick<ServicePlan, 'sharedNats'>,
   handlers: OperationTable,
   runtime: Runtime,
-): Promise<Pick<OperationServer, 'direct' | 'stop'>> {
+): Promise<RunningServer> {
   const { config } = plan;
   let own: OperationServer | undefined;
   // Callers of the embedded servers can move to another one only if there are three.
@@ -252,7 +265,7 @@ async function serveEverywhere(
   try {
     const embedded = { ...plan, isIsolated: () => hasAlternative() && isIsolated() };
     own = await serve(embedded, { ...handlers, AdminStatus }, runtime);
-    return { direct: own.direct.bind(own), stop };
+    return { direct: own.direct.bind(own), updateQueueGroups: own.updateQueueGroups.bind(own), stop };
   } catch (error) {
     await stop(0);
     throw error;
@@ -291,12 +304,14 @@ function serviceOf(
     })),
     version: predastoreVersion(),
     issueWriteToken: () => plan.writeTokens?.issue(),
-    cannotServe: () => {
-      if (plan.layout.isRemoved) return 'it was removed from the cluster';
-      if (plan.isIsolated?.() === true) return 'it cannot reach the metadata';
-      return plan.metadata.viewProblem ?? plan.metadata.pace.problem;
-    },
+    cannotServe: () => (plan.isIsolated?.() === true ? 'it cannot reach the metadata' : ownProblemOf(plan)),
   };
+}
+
+/** Why the other nodes serve users better than this one, although it can reach them. */
+function ownProblemOf({ layout, metadata }: Pick<ServerPlan, 'layout' | 'metadata'>): string | undefined {
+  if (layout.isRemoved) return 'it was removed from the cluster';
+  return metadata.viewProblem ?? metadata.pace.problem;
 }
 
 /** Whom the credentials stand for that the configuration gives a switch. */

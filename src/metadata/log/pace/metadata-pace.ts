@@ -33,7 +33,7 @@ const SERVING_SYNC_MS_MAX = 250;
 
 export interface PaceSources
   extends PeerPacesParts, SyncProbeParts, Pick<ReplicaLagsParts, 'admin' | 'committed'> {
-  readonly view: Pick<View, 'stream' | 'decoded'>;
+  readonly view: Pick<View, 'stream' | 'decoded' | 'damage'>;
   readonly feed: Pick<ViewFeed, 'position'>;
   readonly disclosures: Pick<Disclosures, 'highest' | 'roster'>;
   /** The name of this node's embedded NATS server; undefined while it has none. */
@@ -98,7 +98,11 @@ export class MetadataPace {
 
   /** Why this node leaves requests to the others, as a full sentence; undefined if it serves. */
   get problem(): string | undefined {
-    return this.#isWithdrawn ? `The metadata view cannot keep up: ${this.#shortfall}.` : undefined;
+    if (this.#isWithdrawn) return `The metadata view cannot keep up: ${this.#shortfall}.`;
+    // The request that has met the damage is sent on at once, so this cannot wait for fresh reports.
+    const isSpared =
+      this.#parts.view.damage !== undefined && this.#areEnough(this.#serving(this.#peers.known));
+    return isSpared ? 'Part of the metadata view is corrupt, and it is being replaced.' : undefined;
   }
 
   /** The servers whose disks are far faster than this node's, fastest first. */
@@ -159,7 +163,8 @@ export class MetadataPace {
 
   get #isUnsettled(): boolean {
     const isViewLate = this.#viewLagMs > 0 || this.#behind.isOn || this.#behind.isChanging;
-    return isViewLate || this.#slowDisk.isChanging || this.#probe.lower.isUnsettled;
+    const isDamaged = this.#parts.view.damage !== undefined;
+    return isViewLate || isDamaged || this.#slowDisk.isChanging || this.#probe.lower.isUnsettled;
   }
 
   /** False also while the node starts, and after its removal. */
@@ -187,9 +192,9 @@ export class MetadataPace {
   }
 
   #judgeView(): void {
-    const { view, feed, disclosures, clock, logger } = this.#parts;
+    const { feed, disclosures, clock, logger } = this.#parts;
     const nowMs = clock.monotonicMs();
-    const serving = this.#peers.fresh.filter(({ keepsUp, stream }) => keepsUp && stream === view.stream);
+    const serving = this.#serving(this.#peers.fresh);
     const end = Math.max(disclosures.highest, ...serving.map(({ position }) => position));
     this.#growth.note(end, feed.position, nowMs);
     // The backlog of a starting or unusable view says nothing about a server or a disk.
@@ -197,11 +202,19 @@ export class MetadataPace {
     const shortfall = this.#canServe ? this.#findShortfall() : undefined;
     this.#shortfall = shortfall ?? this.#shortfall;
     this.#behind.observe(shortfall !== undefined, nowMs);
-    const isWithdrawn = this.#behind.isOn && serving.length >= Math.max(1, view.decoded.nodes().length / 2);
+    const isWithdrawn = this.#behind.isOn && this.#areEnough(serving);
     if (isWithdrawn === this.#isWithdrawn) return;
     this.#isWithdrawn = isWithdrawn;
     if (isWithdrawn) logger.warn('this node is too slow to be ready', { reason: this.#shortfall });
     else logger.info('this node is ready again', { isStillBehind: this.#behind.isOn });
+  }
+
+  #serving(reports: PeerPaces['known']): PeerPaces['known'] {
+    return reports.filter(({ keepsUp, stream }) => keepsUp && stream === this.#parts.view.stream);
+  }
+
+  #areEnough(serving: PeerPaces['known']): boolean {
+    return serving.length >= Math.max(1, this.#parts.view.decoded.nodes().length / 2);
   }
 
   #findShortfall(): string | undefined {
@@ -229,7 +242,7 @@ export class MetadataPace {
     this.#peers.announce({
       stream: view.stream,
       position: feed.position,
-      keepsUp: this.#canServe && !this.#behind.isOn && !this.#behind.isChanging,
+      keepsUp: this.#canServe && view.damage === undefined && !this.#behind.isOn && !this.#behind.isChanging,
       isDiskSlow: this.isDiskSlow,
       isUnsettled: this.#isUnsettled,
       ...(server !== undefined && { server }),

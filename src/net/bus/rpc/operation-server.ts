@@ -157,7 +157,7 @@ export class OperationServer implements DirectCalls {
     this.#sweep = new Sweep(bus.clock, SWEEP_MS, (nowMs) => this.#sayAlive(nowMs));
     const untilCheckMs = (): number => untilTickMs(bus.clock, SERVING_CHECK_MS);
     this.#servingCheck = new Sweep(bus.clock, untilCheckMs, () => {
-      this.#updateQueueGroups();
+      this.updateQueueGroups();
       return true;
     });
     this.#service = new MicroService(bus, {
@@ -210,7 +210,7 @@ export class OperationServer implements DirectCalls {
     const { logins } = this.#options;
     this.#logins = logins && (await this.#openLoginChannel(logins));
     for (const operation of this.#options.operations) this.#listen(operation);
-    this.#updateQueueGroups();
+    this.updateQueueGroups();
     if (this.#options.cannotServe !== undefined) this.#servingCheck.start();
     this.#service.start();
     this.#answerCutOff(this.#main, `s3.${CUT_OFF}`);
@@ -301,7 +301,8 @@ export class OperationServer implements DirectCalls {
     this.#subscriptions.push(this.#subscribe(this.#main, own, undefined, listening));
   }
 
-  #updateQueueGroups(): void {
+  /** Leaves or joins the queue groups now, instead of at the next poll of `cannotServe`. */
+  updateQueueGroups(): void {
     const { logger } = this.#parts;
     const reason = this.#options.cannotServe?.();
     if (reason === undefined) {
