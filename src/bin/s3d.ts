@@ -3,7 +3,7 @@
 // demand, so that `--help` and `--version` do not load the server.
 //
 // Exit codes: 0 after a graceful shutdown, 1 after a runtime failure, 2 for invalid flags, configuration or
-// key files.
+// key files. A restart into another release under systemd ends with 75 (node/restartable-nodes.ts).
 
 import { EXIT, say } from '../tools/cli/command.ts';
 import { textFor } from '../tools/cli/terminal.ts';

@@ -30,6 +30,8 @@ export interface ListenProblem {
 export interface ListeningNode {
   readonly config: Config;
   readonly node: NodeConfig;
+  /** Whether the process of the node has this TCP port already, from an earlier start. */
+  readonly hasPort?: (port: number) => boolean;
 }
 
 /** Throws `invalid-config` when another process uses the directory, or an address of the node. */
@@ -63,12 +65,13 @@ export async function findListenProblem(
 ): Promise<ListenProblem | undefined> {
   // A NATS server that a killed node left running is stopped at the next start, so its ports do not count.
   const isNatsLeft = (await runningProcess(natsRecordFile(directory.nats))) !== undefined;
-  return findAddressProblem(listenAddressesOf(listening, isNatsLeft));
+  return findAddressProblem(listenAddressesOf(listening, isNatsLeft), listening.hasPort);
 }
 
 /** The first of these addresses on which this machine cannot listen. */
 export async function findAddressProblem(
   places: readonly ListenerAddress[],
+  hasPort?: ListeningNode['hasPort'],
 ): Promise<ListenProblem | undefined> {
   for (const [index, place] of places.entries()) {
     const twin = places.slice(0, index).find((other) => isSame(other, place));
@@ -76,6 +79,7 @@ export async function findAddressProblem(
       const problem = `${nameOf(place)} is also the address for ${twin.what}`;
       return { problem, remedy: 'Give each an address or a port of its own.' };
     }
+    if (place.protocol === 'tcp' && hasPort?.(place.port) === true) continue;
     const error = await tryToListen(place);
     if (error !== undefined) return explainListenError(place, error);
   }

@@ -18,7 +18,6 @@ import type { ObjectStore } from '../objects/object-store.ts';
 import type { Restorer } from '../objects/restore/restorer.ts';
 import type { OperationTable, ServiceParts } from '../s3/service/handler.ts';
 import type { ServedCertificate } from '../net/pki/served-certificate.ts';
-import type { ExtraListener } from '../s3/endpoint/listeners.ts';
 import type { KeyDisk } from '../storage/disks/disk-key-files.ts';
 import type { DataDirectory } from '../storage/data-directory/data-directory.ts';
 import type { StatusCache } from '../cluster/health/status-cache.ts';
@@ -75,8 +74,6 @@ export interface Feature {
   readonly handlers?: (service: ServiceParts) => Partial<OperationTable>;
   /** A stage of the request pipeline, after all of its checks. A later feature's stage comes first. */
   readonly wrap?: (service: ServiceParts, table: OperationTable) => OperationTable;
-  /** A further listener of the gateway. It stays open while the node restarts its components. */
-  readonly listener?: () => ExtraListener | undefined;
   /** Fields that the feature adds to the status of the node. */
   readonly status?: () => StatusFields;
   /** Starts work once the node serves requests. The node stops that work before it drains them. */

@@ -402,13 +402,13 @@ function reportingLoss<T>(
   return async () => {
     try {
       const result = await work();
-      if (clock.monotonicMs() >= reportAtMs) await rollback.onWaiting(OPENING);
+      if (clock.monotonicMs() >= reportAtMs) rollback.onWaiting(OPENING);
       return result;
     } catch (error) {
       if (!(error instanceof MetadataLoss)) throw error;
       reportAtMs = Math.min(reportAtMs, clock.monotonicMs() + LOSS_REPORT_MS);
       if (clock.monotonicMs() >= reportAtMs)
-        await rollback.onWaiting(`the metadata is lost, because ${error.message}`);
+        rollback.onWaiting(`the metadata is lost, because ${error.message}`);
       throw error;
     }
   };

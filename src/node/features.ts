@@ -1,4 +1,4 @@
-// Lists the features of a node, and starts them.
+// Lists the features of a node, and starts them. Those that are only a listener start earlier, in node.ts.
 
 import { present } from '../base/core/assert.ts';
 import type { StatusFields } from '../cluster/node-status.ts';
@@ -29,13 +29,10 @@ import { startRoles } from '../features/roles/start-roles.ts';
 import { startSnapshots } from '../features/snapshots/start-snapshots.ts';
 import { startAccountRemoval } from '../features/spinifex/account-removal/start-account-removal.ts';
 import { startStorageConfig } from '../features/spinifex/start-storage-config.ts';
-import { startVpcEndpoint } from '../features/spinifex/vpc-endpoint/start-vpc-endpoint.ts';
 import { startStorageClasses } from '../features/storage-classes/start-storage-classes.ts';
 import { startSts } from '../features/sts/start-sts.ts';
 import { startTraffic } from '../features/traffic/start-traffic.ts';
 import { startWebhooks } from '../features/webhooks/start-webhooks.ts';
-import { startWebsite } from '../features/website/start-website.ts';
-import type { ExtraListener } from '../s3/endpoint/listeners.ts';
 import type { OperationTable, ServiceParts } from '../s3/service/handler.ts';
 import type { RunningParts } from './running-parts.ts';
 import { SITES } from '../features/replication/sites/site-table.ts';
@@ -55,7 +52,7 @@ type Phase = keyof Contexts;
 
 /** The features start in this order, and stop in reverse. */
 const FEATURES = {
-  bus: { traffic: startTraffic, website: startWebsite, 'VPC endpoint': startVpcEndpoint },
+  bus: { traffic: startTraffic },
   // The object store and its maintenance need these.
   metadata: { kms: startKms, keys: startKeys, 'access log': startAccessLog },
   objects: {
@@ -128,10 +125,6 @@ export class Features {
 
   wrap(service: ServiceParts, table: OperationTable): OperationTable {
     return this.#all.reduce((inner, feature) => feature.wrap?.(service, inner) ?? inner, table);
-  }
-
-  listeners(): readonly ExtraListener[] {
-    return this.#all.flatMap((feature) => feature.listener?.() ?? []);
   }
 
   handlers(service: ServiceParts): Pick<OperationTable, FeatureOperation> {

@@ -11,8 +11,6 @@ import type { ShardStore } from '../storage/segments/shard-store.ts';
 import { DRAIN_LIMIT_MS, RunningParts } from './running-parts.ts';
 import { NodeParts } from './node-parts.ts';
 import type { ProcessResources } from './node-services.ts';
-import { S3Endpoint } from '../s3/endpoint/s3-endpoint.ts';
-import type { RequestGate } from '../s3/gateway/request-gate.ts';
 
 export class NodeComponents implements Components {
   /** Undefined while the components do not run, and on a node that has opened none. */
@@ -29,23 +27,18 @@ export class NodeComponents implements Components {
   constructor(
     settings: NodeSettings,
     runtime: Runtime,
-    {
-      gate,
-      ...resources
-    }: Omit<ProcessResources, 'endpoint' | 'startsAlone'> & { readonly gate: RequestGate },
+    resources: Omit<ProcessResources, 'startsAlone'>,
     keys: NodeKeys,
   ) {
     this.#settings = settings;
     this.#runtime = runtime;
     const startsAlone = startAloneReader(resources.directory, runtime.clock);
-    const endpoint = new S3Endpoint(gate, runtime.clock);
-    resources.load.onMemoryRelease(() => endpoint.releaseMemory());
-    this.#resources = { ...resources, endpoint, startsAlone };
+    this.#resources = { ...resources, startsAlone };
     this.#keys = keys;
   }
 
   async start(): Promise<void> {
-    const { directory, layout, endpoint } = this.#resources;
+    const { directory, layout } = this.#resources;
     const keys = this.#keys ?? (await loadNodeKeys(this.#settings, directory));
     this.#keys = undefined;
     try {
@@ -55,16 +48,13 @@ export class NodeComponents implements Components {
       const parts = new NodeParts(this.#parts, settings, this.#runtime, this.#resources);
       this.store = await parts.start(keys);
       this.isFenced = parts.isFenced;
-      endpoint.isRestarting = false;
     } finally {
       zeroizeKeys(keys);
     }
   }
 
   async stopForRestart(notReady?: string): Promise<void> {
-    const { endpoint, certificate } = this.#resources;
-    if (notReady !== undefined) await endpoint.showWaiting(notReady, { ...this.#settings, certificate });
-    endpoint.isRestarting = true;
+    if (notReady !== undefined) this.#resources.endpoint.showWaiting(notReady);
     this.store = undefined;
     await this.#parts?.stopCompletely(DRAIN_LIMIT_MS);
   }
@@ -73,6 +63,5 @@ export class NodeComponents implements Components {
     this.#isStopped = true;
     this.#resources.role.halt();
     await this.#parts?.stop(DRAIN_LIMIT_MS);
-    await this.#resources.endpoint.close();
   }
 }

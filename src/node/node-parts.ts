@@ -125,7 +125,7 @@ export class NodeParts {
       return undefined;
     }
     this.#storeWatch = await this.#parts.run('store watch', () =>
-      watchStore(this.#directory.nats, this.#showWaiting, this.#runtime),
+      watchStore(this.#directory.nats, this.#resources.endpoint.showWaiting, this.#runtime),
     );
     this.#recovery = await this.#withClusterKeyCheck(keys, () => this.#finishRecovery(bus, keys));
     const metadata = await this.#withClusterKeyCheck(keys, () => this.#startMetadata(bus, keys.clusterKey));
@@ -301,14 +301,12 @@ export class NodeParts {
     return withClusterKeyCheck({ ...keys, config, self: node.id }, this.#runtime, work);
   }
 
-  readonly #showWaiting = (reason: string): Promise<void> => {
-    const { config, node } = this.#settings;
-    const { endpoint, certificate } = this.#resources;
-    return endpoint.showWaiting(reason, { config, node, certificate });
-  };
-
   #rollbackPlan(clusterKey: Uint8Array): ReturnType<typeof rollbackPlanOf> {
-    return rollbackPlanOf({ ...this.#resources, clusterKey, showWaiting: this.#showWaiting });
+    return rollbackPlanOf({
+      ...this.#resources,
+      clusterKey,
+      showWaiting: this.#resources.endpoint.showWaiting,
+    });
   }
 
   async #finishRecovery({ control: connection }: Bus, keys: NodeKeys): Promise<FinishedRecovery | undefined> {

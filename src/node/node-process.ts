@@ -9,6 +9,7 @@ import { dataDirectoryOf } from '../storage/data-directory/data-directory.ts';
 import { rejectGoData } from '../storage/data-directory/go-data.ts';
 import { clusterKeyFileOf } from '../storage/data-directory/node-keys.ts';
 import { placeMetadata } from '../storage/data-directory/place-metadata.ts';
+import { S3Endpoint } from '../s3/endpoint/s3-endpoint.ts';
 import { startNode, type RunningNode } from './node.ts';
 import type { NodeSettings } from '../contracts/config/node-settings.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
@@ -17,7 +18,11 @@ import type { Runtime } from '../base/platform/runtime.ts';
  * Resolves when every node answers; stops those that were started when one cannot be, and the process should
  * end then.
  */
-export async function startNodes(settings: NodeSettings, runtime: Runtime): Promise<RunningNode> {
+export async function startNodes(
+  settings: NodeSettings,
+  endpoint: S3Endpoint,
+  runtime: Runtime,
+): Promise<RunningNode> {
   const { config, node, basePath } = settings;
   const further = config.nodes.filter(({ runBy }) => runBy === node.id);
   if (settings.besideGoData !== true) {
@@ -33,13 +38,15 @@ export async function startNodes(settings: NodeSettings, runtime: Runtime): Prom
   const shared = { ...settings, clusterKeyFile: clusterKeyFileOf(settings, directory) };
   publishTaskMetrics(runtime.clock, runtime.metrics);
   const starting = [
-    startNode(settings, runtime),
+    startNode(settings, endpoint, runtime),
     ...further.map(async (own) => {
       const logger = runtime.logger.child({ blobNode: own.id });
       const [clock, metrics] = [aliasOf(runtime.clock), createMetrics()];
       publishTaskMetrics(clock, metrics);
       try {
-        return await startNode({ ...shared, node: own }, { ...runtime, clock, logger, metrics });
+        const ownRuntime = { ...runtime, clock, logger, metrics };
+        // A blob node has no gateway, so its endpoint opens no port.
+        return await startNode({ ...shared, node: own }, new S3Endpoint(ownRuntime), ownRuntime);
       } catch (error) {
         if (!(error instanceof RemovedNodeError)) throw error;
         logger.warn('this blob node was removed from the cluster and is not started');

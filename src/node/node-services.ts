@@ -5,11 +5,12 @@ import { withLoggedExpiry } from '../features/access-log/internal-accesses.ts';
 import { loggedByNodes } from '../features/access-log/service-calls.ts';
 import type { Bus } from '../net/bus/connection.ts';
 import { directObjects } from '../net/bus/rpc/direct-call.ts';
-import { createClient, type Client } from '../net/client/client.ts';
-import { present } from '../base/core/assert.ts';
+import { createClient, type Client, type ClientOptions } from '../net/client/client.ts';
 import { doctorHandler } from '../cluster/doctor/node-doctor.ts';
 import type { Enrollment } from '../cluster/enrollment/server/start-enrollment.ts';
 import type { Readiness } from '../s3/gateway/node-routes.ts';
+import type { S3Client } from '../s3/gateway/s3-client.ts';
+import { ownNodeFirst } from '../s3/own-node-first.ts';
 import { withMd5Always } from '../s3/gateway/skip-md5.ts';
 import type { Maintenance } from '../objects/maintenance/maintenance.ts';
 import { startReclaimer } from '../objects/maintenance/reclaimer.ts';
@@ -116,7 +117,7 @@ interface Authorities {
 }
 
 interface GatewayParts {
-  readonly client: Client;
+  readonly client: S3Client;
   readonly identities: Identities;
   readonly readiness: () => Promise<Readiness>;
   /** Absent: this process has no view of the buckets, and the nodes that it calls write their logs. */
@@ -183,8 +184,8 @@ export class NodeServices {
   }
 
   /** A gateway without shards of its own asks whichever node is free. */
-  startGatewayOnly(bus: Bus, identities: Identities, link: GatewayLink | undefined): Promise<void> {
-    const client = createClient({ bus, originSigner: identities.originSigner });
+  async startGatewayOnly(bus: Bus, identities: Identities, link: GatewayLink | undefined): Promise<void> {
+    const client = withMd5Always(await this.#startClient({ bus }, identities));
     const readiness = (): Promise<Readiness> =>
       gatewayReadiness(this.#settings.config, bus, this.statuses, link?.problem);
     return this.#startGateway({ client, identities, readiness });
@@ -213,7 +214,7 @@ export class NodeServices {
       (started) => started.stop(SERVICE_DRAIN_MS),
     );
     if (node.gateway === undefined) return;
-    const client = createClient({ bus, node: self, originSigner: identities.originSigner });
+    const client = await this.#startClient({ bus, node: self }, identities);
     await this.#startGateway({ client, identities, readiness: () => readinessOf(sources) });
   }
 
@@ -263,7 +264,11 @@ export class NodeServices {
     await createInitialBuckets(service.parts, this.#settings, this.#runtime);
     if (node.gateway !== undefined) {
       const direct = config.s3.directCalls ? { direct: directObjects(service) } : {};
-      const client = createClient({ bus, node: self, originSigner: identities.originSigner, ...direct });
+      const client = ownNodeFirst({
+        own: await this.#startClient({ bus, node: self, ...direct }, identities),
+        any: withMd5Always(await this.#startClient({ bus }, identities)),
+        isWithdrawn: service.isWithdrawn,
+      });
       const local = { readiness, buckets: stores.buckets, join: enrollment.endpoint };
       await this.#startGateway({ client, identities, ...local });
     }
@@ -395,6 +400,14 @@ export class NodeServices {
     );
   }
 
+  #startClient(options: ClientOptions, { originSigner }: Identities): Promise<Client> {
+    return this.#parts.start(
+      'client',
+      () => createClient({ ...options, originSigner }),
+      (started) => started.close(),
+    );
+  }
+
   async #startGateway({
     client: ours,
     identities,
@@ -403,28 +416,21 @@ export class NodeServices {
     join,
   }: GatewayParts): Promise<void> {
     const { config, node } = this.#settings;
-    const at = present(node.gateway, 'the address of the gateway');
-    await this.#parts.start(
-      'client',
-      () => ours,
-      (started) => started.close(),
-    );
     const pressure = this.#resources.load.admission.checkPressure;
     const readiness = async (): Promise<Readiness> => {
       const { notReady: reason } = this.time;
       return reason === undefined ? this.#resources.load.readiness(others) : { ready: false, reason };
     };
     const logging = buckets === undefined ? loggedByNodes(ours) : ours;
-    const sending = node.storage === undefined ? withMd5Always(logging) : logging;
-    const client = withGatewayLimit(sending, { config, refusals: this.#refusals }, this.#runtime);
+    const client = withGatewayLimit(logging, { config, refusals: this.#refusals }, this.#runtime);
     const certificate = this.#resources.certificate;
     if (buckets === undefined) await this.features.start('withoutView', {});
     const access = this.features.started(startAccessLog);
     const hooks = { onAccess: access.add, isLogged: access.isLogged, traffic: this.#traffic.meter, join };
-    const served = { config, node, at, certificate, listeners: this.features.listeners() };
+    const served = { config, node, certificate };
     const plan = { ...served, client, ...identities, readiness, pressure, buckets, ...hooks };
     await this.#parts.run('gateway', () =>
-      this.#resources.endpoint.serve(plan, gatewayOptionsOf(plan, this.#runtime), this.#runtime),
+      this.#resources.endpoint.serve(plan, gatewayOptionsOf(plan, this.#runtime)),
     );
   }
 }

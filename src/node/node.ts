@@ -1,5 +1,5 @@
-// Starts one node: first its prerequisites (keys, data directory, certificate, NATS server), then its
-// components (node-parts.ts). A graceful shutdown stops them in reverse order.
+// Starts one node: first its prerequisites (keys, data directory, certificate, S3 ports, NATS server), then
+// its components (node-parts.ts). A graceful shutdown stops them in reverse order.
 //
 // This module contains only wiring. Flags, environment variables and signals are handled in src/bin.
 
@@ -38,7 +38,9 @@ import { startAdmission } from '../s3/start-admission.ts';
 import { requireStartupSpace } from '../storage/data-directory/startup-space.ts';
 import type { LastMessages } from '../cluster/nats-server/single-server-store.ts';
 import { LocalRole, type RoleParts } from '../cluster/members/local-role.ts';
-import { RequestGate } from '../s3/gateway/request-gate.ts';
+import type { S3Endpoint } from '../s3/endpoint/s3-endpoint.ts';
+import { websiteListeners } from '../features/website/website-listener.ts';
+import { vpcEndpointListeners } from '../features/spinifex/vpc-endpoint/vpc-endpoint-listener.ts';
 import { AdminPort } from '../features/spinifex/admin-port/admin-port.ts';
 import { NodeStatusPort } from '../features/spinifex/node-status/node-status-port.ts';
 import { discardStream, StreamDiscarded } from '../cluster/node-recovery/discard-stream.ts';
@@ -71,13 +73,17 @@ export interface RunningNode {
 }
 
 /** Resolves when the node answers requests; stops what it has started when a part cannot be. */
-export async function startNode(settings: NodeSettings, runtime: Runtime): Promise<RunningNode> {
+export async function startNode(
+  settings: NodeSettings,
+  endpoint: S3Endpoint,
+  runtime: Runtime,
+): Promise<RunningNode> {
   try {
-    return await startOnce(settings, runtime);
+    return await startOnce(settings, endpoint, runtime);
   } catch (error) {
     if (error instanceof SettingsOutdated) {
       runtime.logger.info('starting again with the current settings', { reason: error.message });
-      return startNode(settings, runtime);
+      return startNode(settings, endpoint, runtime);
     }
     if (!(error instanceof StreamDiscarded)) throw error;
     runtime.logger.warn('the metadata stream is outdated: starting again without it', {
@@ -86,13 +92,17 @@ export async function startNode(settings: NodeSettings, runtime: Runtime): Promi
     const directory = dataDirectoryOf(settings.basePath, settings.node.id);
     await whileClaimed(directory, () => discardStream(directory, runtime));
     await runtime.clock.sleep(MEMBERS_STOP_MS);
-    return startNode(settings, runtime);
+    return startNode(settings, endpoint, runtime);
   }
 }
 
-async function startOnce(settings: NodeSettings, runtime: Runtime): Promise<RunningNode> {
+async function startOnce(
+  settings: NodeSettings,
+  endpoint: S3Endpoint,
+  runtime: Runtime,
+): Promise<RunningNode> {
   const parts = new RunningParts(runtime.clock, runtime.logger);
-  const builder = new NodeBuilder(parts, settings, runtime);
+  const builder = new NodeBuilder(parts, settings, endpoint, runtime);
   const node = {
     stop: () => parts.stop(DRAIN_LIMIT_MS),
     stopCompletely: () => parts.stopCompletely(DRAIN_LIMIT_MS).then(() => builder.untilComponentsStopped()),
@@ -113,14 +123,16 @@ class NodeBuilder {
   isFenced = false;
   readonly #parts: RunningParts;
   readonly #settings: NodeSettings;
+  readonly #endpoint: S3Endpoint;
   readonly #runtime: Runtime;
   readonly #directory: DataDirectory;
   readonly #layout: ClusterLayout;
   #components: NodeComponents | undefined;
   #certificate: ServedCertificate | undefined;
 
-  constructor(parts: RunningParts, settings: NodeSettings, runtime: Runtime) {
+  constructor(parts: RunningParts, settings: NodeSettings, endpoint: S3Endpoint, runtime: Runtime) {
     this.#parts = parts;
+    this.#endpoint = endpoint;
     this.#layout = new ClusterLayout(settings, runtime);
     this.#settings = { ...settings, config: this.#layout.config, node: this.#layout.node };
     const { nearFullFraction: nearFull, fullFraction: full } = this.#settings.config.watermark;
@@ -170,20 +182,23 @@ class NodeBuilder {
 
   async #startWith(keys: NodeKeys): Promise<void> {
     await this.#reportNativeCore();
-    await requireFreeAddresses(this.#settings, this.#directory);
+    const endpoint = this.#endpoint;
+    await requireFreeAddresses({ ...this.#settings, hasPort: endpoint.hasPort }, this.#directory);
     const adminPort = await this.#startAdminPort();
     await this.#claimDirectory(keys);
     await requirePreparedRecovery(this.#directory);
     await persistKeyChoice(this.#settings, this.#directory);
     await this.#startCertificate(keys.clusterKey);
+    await this.#openPorts();
     await requireKeyOfDisks(this.#directory, keys);
     const load = await this.#parts.run('admission control', () =>
       startAdmission(this.#settings.config, this.#runtime),
     );
+    load.onMemoryRelease(() => endpoint.releaseMemory());
     const [settings, runtime] = [this.#settings, this.#runtime];
     const probed = { settings, file: this.#layout.file, certificate: this.#certificate };
     const statusPort = await this.#parts.run('NodeStatus port', () => NodeStatusPort.start(probed, runtime));
-    const base = { directory: this.#directory, layout: this.#layout, gate: new RequestGate(runtime.clock) };
+    const base = { directory: this.#directory, layout: this.#layout, gate: endpoint.gate };
     const recoveryVoters: RoleParts['recoveryVoters'] = (nodes) =>
       awaitedMembers(base.directory, nodes, runtime.clock.nowMs());
     const role = await this.#parts.start(
@@ -195,7 +210,15 @@ class NodeBuilder {
     // Loading the rest of the program takes a second, and the NATS servers need longer to elect their
     // leaders.
     const { NodeComponents } = await import('./node-components.ts');
-    const resources = { ...base, load, certificate: this.#certificate, statusPort, adminPort, role };
+    const resources = {
+      ...base,
+      load,
+      endpoint,
+      certificate: this.#certificate,
+      statusPort,
+      adminPort,
+      role,
+    };
     this.#components = await this.#parts.start(
       'components',
       () => new NodeComponents(settings, runtime, resources, keys),
@@ -205,6 +228,12 @@ class NodeBuilder {
     );
     await role.run(this.#components);
     this.isFenced = this.#components.isFenced;
+  }
+
+  async #openPorts(): Promise<void> {
+    const plan = { ...this.#settings, certificate: this.#certificate };
+    const lists = await Promise.all([websiteListeners(plan), vpcEndpointListeners(plan, this.#runtime)]);
+    await this.#parts.start('S3 ports', () => this.#endpoint.open({ ...plan, ofFeatures: lists.flat() }));
   }
 
   #startAdminPort(): Promise<AdminPort | undefined> {

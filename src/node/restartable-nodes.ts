@@ -5,6 +5,7 @@
 //   1. A restart does not give up. If the nodes cannot start with the new settings, they start with the
 //      previous ones, and if that fails too, both are tried again.
 //   2. A restart that could not apply a change is refused before anything stops.
+//   3. The S3 ports belong to the process, and stay open during a restart.
 
 import { execFile } from 'node:child_process';
 import { dirname } from 'node:path';
@@ -15,17 +16,21 @@ import type { ProcessControl } from '../base/platform/process-control.ts';
 import { restartProgram } from '../base/platform/process-flags.ts';
 import type { RecentLines } from '../base/platform/recent-lines.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
+import { SocketStore } from '../base/platform/socket-store.ts';
 import { supervise } from '../base/platform/task.ts';
 import { installedRelease, releaseText, RUNNING_RELEASE } from '../base/platform/version.ts';
 import { NodeAccessError, readEnvironment } from '../cluster/enrollment/installed-node.ts';
 import { NatsSupervisor } from '../cluster/nats-server/nats-supervisor.ts';
 import type { NodeSettings } from '../contracts/config/node-settings.ts';
+import { S3Endpoint } from '../s3/endpoint/s3-endpoint.ts';
 import { checkStart } from './check-start.ts';
 import { startNodes } from './node-process.ts';
 import type { RunningNode } from './node.ts';
 
 const RETRY_MS = 5_000;
 const TRIAL_MS = 30_000;
+/** EX_TEMPFAIL, after which every `Restart=` but `no` has systemd start the next process. */
+const EXIT_TO_RESTART = 75;
 const FROM_OUTSIDE = 'Restart it on its machine, for example with `systemctl restart predastore`';
 
 interface RestartSources {
@@ -42,6 +47,8 @@ export class RestartableNodes implements ProcessControl, Omit<RunningNode, 'stop
   readonly #sources: RestartSources;
   readonly #runtime: Runtime;
   readonly #environmentText: string | undefined;
+  readonly #sockets: SocketStore | undefined;
+  readonly #endpoint: S3Endpoint;
   #settings: NodeSettings;
   /** Undefined while the nodes start. */
   #running: RunningNode | undefined;
@@ -54,6 +61,8 @@ export class RestartableNodes implements ProcessControl, Omit<RunningNode, 'stop
     this.#sources = sources;
     this.#runtime = { ...runtime, processControl: this };
     this.#environmentText = environmentTextOf(settings);
+    this.#sockets = SocketStore.open(sources.environment, runtime.logger);
+    this.#endpoint = new S3Endpoint(runtime, this.#sockets);
   }
 
   get isFenced(): boolean {
@@ -62,13 +71,16 @@ export class RestartableNodes implements ProcessControl, Omit<RunningNode, 'stop
 
   async start(): Promise<this> {
     await (this.#settled = this.#startWith(this.#settings));
+    await this.#sockets?.noteStarted();
     return this;
   }
 
   async stop(): Promise<void> {
     this.#isEnding = true;
-    // Nodes that are starting have nothing to drain. Only a nats-server may have to write before it ends.
+    await this.#endpoint.drain('this node is stopping');
+    // Of nodes that are starting, only a nats-server may have to write before it ends.
     await (this.#running?.stop() ?? NatsSupervisor.stopAll());
+    await this.#endpoint.close();
   }
 
   async rotateMasterKey(): Promise<void> {
@@ -92,7 +104,7 @@ export class RestartableNodes implements ProcessControl, Omit<RunningNode, 'stop
     if (next.node.id !== now.node.id || next.basePath !== now.basePath)
       throw refusal('its files now name another node id or data directory');
     await checkStart(next, this.#runtime);
-    if (isOtherReleaseInstalled()) await requireInstalledProgram();
+    if (isOtherReleaseInstalled()) await requireInstalledProgram(this.#canReplaceProgram);
   }
 
   restart(): void {
@@ -105,6 +117,7 @@ export class RestartableNodes implements ProcessControl, Omit<RunningNode, 'stop
   async #restart(): Promise<void> {
     const { logger, clock } = this.#runtime;
     logger.info('restarting on request');
+    await this.#endpoint.drain('this node is restarting');
     await present(this.#running, 'the running nodes').stopCompletely();
     this.#running = undefined;
     await this.#runInstalledRelease();
@@ -118,16 +131,23 @@ export class RestartableNodes implements ProcessControl, Omit<RunningNode, 'stop
     }
   }
 
-  /** Does not return if another release is installed, because this process becomes that program. */
+  get #canReplaceProgram(): boolean {
+    return (this.#sockets ?? restartProgram) !== undefined;
+  }
+
+  /** Does not return if another release is installed, because that program replaces this one. */
   async #runInstalledRelease(): Promise<void> {
     const { logger } = this.#runtime;
     try {
-      if (restartProgram === undefined || !isOtherReleaseInstalled()) return;
+      if (!this.#canReplaceProgram || !isOtherReleaseInstalled()) return;
       // Node.js aborts if it cannot run the program, which may have changed while the nodes stopped.
-      await requireInstalledProgram();
+      await requireInstalledProgram(true);
       if (this.#isEnding) return;
       logger.info('starting the installed release', { ...installedRelease() });
-      restartProgram(process.execArgv, this.#sources.environment);
+      await this.#endpoint.close();
+      // Node.js passes no socket on to the next program, and systemd passes them only to a new process.
+      if (this.#sockets !== undefined) process.exit(EXIT_TO_RESTART);
+      restartProgram?.(process.execArgv, this.#sources.environment);
     } catch (error) {
       logger.error('cannot start the installed release', { error });
     }
@@ -149,7 +169,7 @@ export class RestartableNodes implements ProcessControl, Omit<RunningNode, 'stop
 
   async #startWith(settings: NodeSettings): Promise<void> {
     this.startId = this.#runtime.random.bytes(8).toString('hex');
-    this.#running = await startNodes(settings, this.#runtime);
+    this.#running = await startNodes(settings, this.#endpoint, this.#runtime);
     this.#settings = settings;
   }
 }
@@ -163,9 +183,9 @@ function isOtherReleaseInstalled(): boolean {
   return releaseText(installedRelease()) !== releaseText(RUNNING_RELEASE);
 }
 
-async function requireInstalledProgram(): Promise<void> {
+async function requireInstalledProgram(canReplace: boolean): Promise<void> {
   const installed = `release ${releaseText(installedRelease())} is installed`;
-  if (restartProgram === undefined)
+  if (!canReplace)
     throw refusal(`${installed}, but Node.js ${process.versions.node} cannot replace a running program`);
   try {
     await promisify(execFile)(process.execPath, [...process.argv.slice(1, 2), '--version'], {

@@ -312,7 +312,10 @@ export interface NativeCore {
   md5Update(thread: Md5Thread, hash: Md5, ticket: number, parts: readonly Uint8Array[]): void;
   /** Writes the 16-byte digest. Call it after all bytes have been hashed. */
   md5Finish(hash: Md5, digest: Uint8Array): void;
-  /** Binds a port; throws with the system's reason. Node.js gets every client until `frontSecure`. */
+  /**
+   * Binds a port, or copies the descriptor of a socket that listens there already. Throws with the system's
+   * reason. Node.js gets every client until `frontSecure`.
+   */
   frontOpen(
     listener: FrontListener,
     ip: string,
@@ -320,6 +323,7 @@ export interface NativeCore {
     connectionsMax: number,
     threads: number,
     refusal: Uint8Array,
+    inherited?: number,
   ): Front;
   /**
    * Makes a front that was opened with an empty `ip` take connections from the front of this process that
@@ -327,6 +331,8 @@ export interface NativeCore {
    */
   frontAssist(front: Front, ip: string, port: number): void;
   frontPort(front: Front): number;
+  /** That of the listening socket, until `frontEnd`. Null for a front that listens nowhere. */
+  frontDescriptor(front: Front): number | null;
   /**
    * Sets the certificates and key (PEM) for new connections; throws if rustls does not support them. Empty:
    * Node.js gets the connections.

@@ -5,7 +5,7 @@
 // native core, the caller uses a TLS server of Node.js instead.
 
 import { lookup } from 'node:dns/promises';
-import type { Server, Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { availableParallelism } from 'node:os';
 import { getSystemErrorName } from 'node:util';
 import { messageOf, systemCodeOf } from '../core/errors.ts';
@@ -19,6 +19,7 @@ import {
 } from '../native/addon.ts';
 import type { Runtime } from './runtime.ts';
 import { lagFree } from './clock.ts';
+import { descriptorOf, type ListenAddress } from './listening-socket.ts';
 import { SecuredSocket, type Lender, type Received } from './secured-socket.ts';
 import { TlsFallback } from './tls-fallback.ts';
 
@@ -42,9 +43,7 @@ export interface FrontCertificate {
   readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';
 }
 
-export interface FrontOptions extends FrontCertificate, Pick<Runtime, 'clock' | 'logger'> {
-  readonly host: string;
-  readonly port: number;
+export interface FrontOptions extends FrontCertificate, ListenAddress, Pick<Runtime, 'clock' | 'logger'> {
   readonly connectionsMax: number;
   /** Do not bind the address, but take connections from the front of another thread that has bound it. */
   readonly assists?: boolean | undefined;
@@ -85,14 +84,17 @@ export class TlsFront {
       failed: (error, socket) => options.onRefused(handshakeFailureOf(error, socket)),
       closed: () => core.frontRelease(this.#front),
     });
-    const { port, connectionsMax, refusal } = options;
+    const { port, inherited, connectionsMax, refusal } = options;
     const threads = Math.min(THREADS_MAX, Math.ceil(availableParallelism() / CORES_PER_THREAD));
     const coreClosed = new Promise<void>((resolve) => (this.#settleClosed = resolve));
     this.closed = coreClosed.then(() => this.#fallback.drained());
+    const descriptor = inherited && descriptorOf(inherited);
     this.#front =
       options.assists === true
         ? core.frontOpen(this.#onEvent, '', 0, connectionsMax, 1, refusal)
-        : core.frontOpen(this.#onEvent, ip, port, connectionsMax, threads, refusal);
+        : core.frontOpen(this.#onEvent, ip, port, connectionsMax, threads, refusal, descriptor);
+    // The core has made its own copy.
+    inherited?.destroy();
     this.#secureCore(options);
     if (options.assists === true) core.frontAssist(this.#front, ip, port);
   }
@@ -166,6 +168,11 @@ export class TlsFront {
     return this.#core.frontPort(this.#front);
   }
 
+  /** That of the listening socket, until `end`. */
+  get descriptor(): number | undefined {
+    return this.#core.frontDescriptor(this.#front) ?? undefined;
+  }
+
   /** Sets the certificate for new connections. Throws, and changes nothing, if Node.js rejects it. */
   secure(certificate: FrontCertificate): void {
     this.#fallback.secure(certificate);
@@ -233,13 +240,4 @@ export function handshakeFailureOf(error: Error, socket: Socket): HandshakeFailu
   const code = systemCodeOf(error) ?? '';
   const reason = REASONS_BY_CODE.find(([pattern]) => pattern.test(code))?.[1] ?? 'other';
   return { peer: socket.remoteAddress, reason, detail: code === '' ? error.message : code };
-}
-
-/**
- * For a listening server that has no front: keeps the kernel from queueing megabytes for a slow reader, which
- * would hide its progress from our timeouts. Node.js has no such option, so this needs the core.
- */
-export function limitSendQueue(server: Server): void {
-  const { _handle: handle } = server as Server & { _handle?: { fd?: number } | null };
-  if (handle?.fd !== undefined && handle.fd >= 0) nativeCore?.limitUnsent(handle.fd);
 }

@@ -47,7 +47,7 @@ const RESTART_RETRY_MS = 2_000;
 /** Everything of a node that talks to the cluster. */
 export interface Components {
   start(): Promise<void>;
-  /** Leaves the S3 listeners open. With `notReady`, health checks fail for that reason until the start. */
+  /** S3 requests wait until the start. With `notReady`, health checks fail for that reason. */
   stopForRestart(notReady?: string): Promise<void>;
 }
 

@@ -14,7 +14,7 @@ const DAMAGED = 'this node has a damaged NATS store. Stop it, and run "predastor
 /** `directory` is that of the server. Stop the task before the node serves. */
 export function watchStore(
   directory: string,
-  showWaiting: (reason: string) => Promise<void>,
+  showWaiting: (reason: string) => void,
   { clock, logger }: Runtime,
 ): Task | undefined {
   if (!isClusteredStore(natsStoreOf(directory))) return undefined;
@@ -22,7 +22,7 @@ export function watchStore(
     const damage = await findStoreDamage(directory, clock);
     if (damage === undefined) return LOOK_INTERVAL_MS;
     logger.error(DAMAGED, { reason: damage.reason });
-    await showWaiting(DAMAGED);
+    showWaiting(DAMAGED);
     return DONE;
   };
   return new Task({ name: 'checking the NATS store', clock, everyMs: LOOK_INTERVAL_MS, step }).start(logger);

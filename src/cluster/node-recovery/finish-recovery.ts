@@ -76,7 +76,7 @@ export interface FinishPlan extends OfferParts {
   readonly config: Config;
   readonly keys: StoreKeys;
   /** Tells health checks why the node waits. It may reject, which ends the start. */
-  readonly onWaiting: (reason: string) => Promise<void>;
+  readonly onWaiting: (reason: string) => void;
 }
 
 export interface FinishedRecovery {
@@ -144,7 +144,7 @@ class Recovery {
           return;
         }
         if ('reason' in step) {
-          await this.#tell(step.reason);
+          this.#tell(step.reason);
           if (step.kind === 'discard-stream') await this.#discardStream(step.reason);
           await clock.sleep(LOOK_MS);
           continue;
@@ -339,10 +339,10 @@ class Recovery {
     return members.includes(this.#plan.self) ? step : instead(step.reason, 'The metadata members replace it');
   }
 
-  async #tell(reason: string): Promise<void> {
+  #tell(reason: string): void {
     const { clock, logger } = this.#runtime;
     if (this.#notice.isDue(reason, clock.monotonicMs())) logger.warn(`the recovery waits: ${reason}`);
-    await this.#plan.onWaiting(`recovering: ${reason}`);
+    this.#plan.onWaiting(`recovering: ${reason}`);
   }
 
   /** The rollback check would wait for the nodes that the operator has excused. */
@@ -431,7 +431,7 @@ class Recovery {
 
   async #rebuild(facts: StreamFacts | undefined): Promise<void> {
     const { connection, directory, self, keys } = this.#plan;
-    await this.#tell('no node has a view, so this node rebuilds the metadata');
+    this.#tell('no node has a view, so this node rebuilds the metadata');
     const holder = backupHolder(this.#reports, this.#runtime.clock.nowMs());
     const target = { id: self, directory };
     const report = await rebuildView({

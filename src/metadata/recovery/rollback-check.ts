@@ -50,7 +50,7 @@ export interface RollbackPlan {
   /** Whether the operator has run `predastore node start-alone` for this start. */
   readonly startsAlone: () => Promise<boolean>;
   /** Called repeatedly while the node waits. It may throw to end the start. */
-  readonly onWaiting: (reason: string) => Promise<void>;
+  readonly onWaiting: (reason: string) => void;
 }
 
 export interface RollbackParts extends MarkingParts, Pick<Runtime, 'clock' | 'logger'> {
@@ -164,13 +164,13 @@ export class RollbackCheck {
   }
 
   /** Logs nothing at first, because every start of a whole cluster waits briefly. */
-  async #wait(state: 'waiting' | 'behind', reason: string): Promise<false> {
+  #wait(state: 'waiting' | 'behind', reason: string): false {
     const { plan, clock, logger } = this.#parts;
     if (!this.hasWaited) return false;
     this.state = state;
     if (this.#notice.isDue(reason, clock.monotonicMs()))
       logger[state === 'behind' ? 'error' : 'warn']('this node does not serve', { reason });
-    await plan.onWaiting(reason);
+    plan.onWaiting(reason);
     return false;
   }
 

@@ -35,7 +35,7 @@ export interface AdmissionOptions extends Pick<Runtime, 'clock' | 'metrics'> {
    * was busy.
    */
   readonly utilizationMeter: () => () => number;
-  /** While it gives a reason, every new request is refused. Queued requests are still admitted. */
+  /** While it gives a reason, new requests are refused. Queued requests are still admitted. */
   readonly pressure: PressureGauge;
 }
 
@@ -133,7 +133,9 @@ export class Admission {
 
   /** Waits until the request may run, or fails with `overloaded`. Anonymous callers share one account. */
   admit(accountId: string | undefined, signal?: AbortSignal): MaybePromise<AdmittedRequest> {
-    if (this.#options.pressure() !== undefined) throw this.#refuse('pressure');
+    // While tenants share the node with the system account, refusing theirs is what relieves it.
+    const isSpared = accountId === SYSTEM_ACCOUNT && this.#slots.isLimited;
+    if (this.#options.pressure() !== undefined && !isSpared) throw this.#refuse('pressure');
     const claimant = { account: accountId ?? '', signal };
     const slot = this.#slots.take(claimant);
     this.#scheduleSample();

@@ -4,6 +4,7 @@ import { X509Certificate } from 'node:crypto';
 import type { CredentialSource } from '../../auth/credentials.ts';
 import type { AccountDirectory, IdentitySource } from '../../auth/identity.ts';
 import { fixedNamesOf } from '../../contracts/config/config.ts';
+import { SYSTEM_ACCOUNT } from '../../net/admission/shares.ts';
 import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
 import { ConsolePages } from '../../s3/gateway/console-pages.ts';
 import type { GatewayOptions } from '../../s3/gateway/gateway.ts';
@@ -50,6 +51,9 @@ export function gatewayOptionsOf(plan: GatewayPlan, runtime: Runtime): GatewayOp
     exposeMetrics: config.s3.metrics,
     metricsToken: config.s3.metricsToken,
     pressure: plan.pressure,
+    systemKeys: config.credentials.flatMap((key) =>
+      key.accountId === SYSTEM_ACCOUNT ? key.accessKeyId : [],
+    ),
     plainCustomerKeys: config.s3.plainCustomerKeys,
     signatureV2: config.s3.signatureV2,
     trustedProxies: config.s3.trustedProxies,

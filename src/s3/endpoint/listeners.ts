@@ -1,28 +1,28 @@
-// Opens the listeners of a gateway: the S3 endpoint and, where enabled, plain HTTP, QUIC for replication from
-// other sites, and those of features.
+// Keeps the TCP listeners of a process open: the S3 endpoint and, where enabled, plain HTTP and those of
+// features. When the node starts again, only a listener whose settings have changed is replaced.
 
-import type { Duplex } from 'node:stream';
-import { plainListenerOf, type NodeConfig } from '../../contracts/config/config.ts';
-import { messageOf, PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
-import type { Gateway } from '../gateway/gateway.ts';
-import { CONNECTIONS_MAX, type Listener, type ListenOptions } from '../gateway/listener.ts';
-import type { SiteRouter } from '../gateway/operation.ts';
-import type { WorkerPool } from '../gateway-workers/worker-pool.ts';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { present } from '../../base/core/assert.ts';
+import { PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
 import { nativeCore } from '../../base/native/addon.ts';
 import { descriptorsLimit } from '../../base/platform/process-usage.ts';
-import { HttpQuicServer } from '../../net/transport/quic/http-over-quic.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import type { SocketStore } from '../../base/platform/socket-store.ts';
+import { plainListenerOf, type Config, type NodeConfig } from '../../contracts/config/config.ts';
 import type { ServedCertificate } from '../../net/pki/served-certificate.ts';
-import { startGatewayWorkers, type WorkersPlan } from '../gateway-workers/start-gateway-workers.ts';
+import { openGatedListener } from '../gateway/gated-listener.ts';
+import { HandshakeFailures } from '../gateway/handshake-failures.ts';
+import { CONNECTIONS_MAX, type Listener, type ListenOptions } from '../gateway/listener.ts';
+import type { SiteRouter } from '../gateway/operation.ts';
+import type { RequestGate } from '../gateway/request-gate.ts';
 
-/** Requests under way may take this long to end; then their connections are cut. */
-const GATEWAY_DRAIN_MS = 15_000;
+const MAIN_SETTING = '[s3] port';
 /** A connection through the TLS front takes its TCP socket and both ends of a socket pair. */
 const FRONT_DESCRIPTORS = 3;
 
-/** A listener besides the S3 endpoint. */
-export interface ExtraListener extends Pick<ListenOptions, 'port' | 'openFront'> {
-  /** The setting that has its port, for the error if that is taken. */
+export interface ListenerPlan extends Pick<ListenOptions, 'port' | 'openFront'> {
+  /** The setting that has its port. It names the listener, also in the error if that port is taken. */
   readonly setting: string;
   /** For the log. */
   readonly serves: string;
@@ -31,123 +31,147 @@ export interface ExtraListener extends Pick<ListenOptions, 'port' | 'openFront'>
   readonly host?: string | undefined;
   /** Absent: plain HTTP. */
   readonly certificate?: ServedCertificate | undefined;
+  /** What `openFront` depends on. An open listener is replaced if this has changed. */
+  readonly frontSettings?: string;
   /** Default: the S3 API. */
   readonly site?: SiteRouter;
 }
 
-export interface ListenersPlan extends WorkersPlan {
-  readonly at: NonNullable<NodeConfig['gateway']>;
-  readonly listeners: readonly ExtraListener[];
+export interface ListenersPlan {
+  readonly config: Config;
+  readonly node: NodeConfig;
+  /** Absent: plain HTTP. */
+  readonly certificate: ServedCertificate | undefined;
+  readonly ofFeatures: readonly ListenerPlan[];
 }
 
-export interface RunningGateway {
-  stop(): Promise<void>;
+export interface ListenersParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
+  readonly gate: RequestGate;
+  readonly store: SocketStore | undefined;
+  readonly handle: (request: IncomingMessage, response: ServerResponse, site?: SiteRouter) => Promise<void>;
+  /** For the connections of the S3 endpoint. See `ListenOptions`. */
+  readonly shouldReconnect: (socket: Socket) => boolean;
 }
 
-export async function openListeners(
-  gateway: Gateway,
-  plan: ListenersPlan,
-  runtime: Runtime,
-  workers: WorkerPool | undefined,
-): Promise<RunningGateway> {
-  const { config, at, certificate } = plan;
-  const { clock } = runtime;
-  const logger = runtime.logger.child({ part: 'gateway' });
-  const { minTlsVersion: minVersion } = config.s3;
-  const secured = (served: ServedCertificate | undefined) =>
-    served && { tls: { ...served.current, minVersion } };
-  const listeners: Pick<Listener, 'close'>[] = [];
-  let quic: HttpQuicServer | undefined;
-  const stop = async (): Promise<void> => {
-    await Promise.all(listeners.map((listener) => listener.close(GATEWAY_DRAIN_MS)));
-    await quic?.close();
-  };
-  const extras = [...plainListeners(plan), ...plan.listeners];
-  const connectionsMax = connectionsFor([{ certificate }, ...extras], descriptorsLimit());
-  try {
-    const options = {
-      ...at,
-      ...secured(certificate),
-      connectionsMax,
-      shouldReconnect: workers?.shouldReconnect,
-    };
-    const listener = await listen(gateway, '[s3] port', options);
-    listeners.push(listener);
-    if (workers !== undefined) {
-      listeners.push(workers);
-      await startGatewayWorkers(workers, plan, { host: at.host, port: listener.port, connectionsMax });
+interface Wanted extends ListenerPlan {
+  readonly host: string;
+  readonly minVersion: Config['s3']['minTlsVersion'];
+}
+
+export interface OpenListener {
+  readonly listener: Listener;
+  readonly connectionsMax: number;
+  plan: Wanted;
+}
+
+export class Listeners {
+  readonly #parts: ListenersParts;
+  /** By setting. */
+  readonly #open = new Map<string, OpenListener>();
+  #handshakeFailures: HandshakeFailures | undefined;
+
+  constructor(parts: ListenersParts) {
+    this.#parts = parts;
+  }
+
+  /** The listener of the S3 endpoint. */
+  get main(): OpenListener {
+    return present(this.#open.get(MAIN_SETTING), 'the S3 listener');
+  }
+
+  /** Whether this process listens on the port already. */
+  has(port: number): boolean {
+    const own = [...this.#open.values()].map(({ plan }) => plan.port);
+    return own.includes(port) || this.#parts.store?.inheritedPorts.includes(port) === true;
+  }
+
+  /** Call it while no request is running, because a listener that is replaced cuts its connections. */
+  async apply(plan: ListenersPlan): Promise<void> {
+    const { store } = this.#parts;
+    const wanted = wantedBy(plan);
+    const inherited = await Promise.all(wanted.map(async (one) => store?.take(one)));
+    const identities = wanted.map(identityOf);
+    const outdated = [...this.#open.values()].filter((open) => !identities.includes(identityOf(open.plan)));
+    const isCleared = outdated.length > 0 || store?.inheritedPorts[0] !== undefined;
+    if (isCleared) await store?.clear();
+    await this.#close(outdated, 0);
+    const connectionsMax = connectionsFor(wanted, descriptorsLimit());
+    for (const [index, one] of wanted.entries()) {
+      const kept = this.#open.get(one.setting);
+      const open = kept ?? (await this.#listen(one, connectionsMax, inherited[index]));
+      const { listener } = open;
+      open.plan = one;
+      one.certificate?.follow((next) => listener.secure({ ...next, minVersion: one.minVersion }));
+      const isStored = !isCleared && (kept ?? inherited[index]) !== undefined;
+      if (!isStored) await store?.keep(present(listener.descriptor, 'the socket of a listener'));
     }
-    if (certificate !== undefined) quic = await openQuicHost(plan, listener, certificate, { clock, logger });
-    certificate?.follow((next) => {
-      listener.secure({ ...next, minVersion });
-      quic?.secure(next);
-    });
-    logger.info('serving S3', { host: at.host, port: at.port, tls: certificate !== undefined });
-    for (const { setting, serves, details, host = at.host, certificate: served, site, ...own } of extras) {
-      const extra = await listen(
-        gateway,
-        setting,
-        { ...own, ...secured(served), host, connectionsMax },
-        site,
+  }
+
+  /** Logs what is served where. */
+  announce(): void {
+    for (const { serves, host, port, details } of [...this.#open.values()].map(({ plan }) => plan))
+      this.#parts.logger.info(`serving ${serves}`, { host, port, ...details });
+  }
+
+  /** Replies that are still being sent may take `drainMs`. */
+  close(drainMs: number): Promise<void> {
+    return this.#close([...this.#open.values()], drainMs);
+  }
+
+  async #close(listeners: readonly OpenListener[], drainMs: number): Promise<void> {
+    for (const { plan } of listeners) this.#open.delete(plan.setting);
+    await Promise.all(listeners.map(({ listener }) => listener.close(drainMs)));
+  }
+
+  /** If the address is in use, the error names the setting. */
+  async #listen(plan: Wanted, connectionsMax: number, inherited: Socket | undefined): Promise<OpenListener> {
+    const { setting, host, port, certificate, minVersion, openFront } = plan;
+    const { gate, clock, logger, metrics, handle, shouldReconnect } = this.#parts;
+    const handshakeFailures = (this.#handshakeFailures ??= new HandshakeFailures(metrics, logger));
+    try {
+      const listener = await openGatedListener(
+        (request, response) => handle(request, response, (this.#open.get(setting)?.plan ?? plan).site),
+        { gate, clock, logger, handshakeFailures },
+        {
+          ...{ host, port, inherited, connectionsMax },
+          ...(certificate && { tls: { ...certificate.current, minVersion } }),
+          ...(openFront && { openFront }),
+          ...(setting === MAIN_SETTING && { shouldReconnect }),
+        },
       );
-      listeners.push(extra);
-      served?.follow((next) => extra.secure({ ...next, minVersion }));
-      logger.info(`serving ${serves}`, { host, port: own.port, ...details });
+      const open = { listener, connectionsMax, plan };
+      this.#open.set(setting, open);
+      return open;
+    } catch (error) {
+      if (systemCodeOf(error) !== 'EADDRINUSE') throw error;
+      const who = 'another program or another node on this machine is listening there';
+      const problem = `${setting}: ${host}:${port} is taken: ${who}`;
+      throw new PredastoreError(
+        'internal',
+        `${problem}. Give each one an address or a port of its own.`,
+        error,
+      );
     }
-  } catch (error) {
-    // One that listens would keep clients waiting in front of a node that does not start.
-    await stop();
-    throw error;
-  }
-  return { stop };
-}
-
-function plainListeners({ config, node }: ListenersPlan): readonly ExtraListener[] {
-  const address = plainListenerOf(config, node);
-  return address ? [{ setting: '[s3] http_port', serves: 'S3 without encryption', ...address }] : [];
-}
-
-/** For copies from other sites. Where there is none they come over HTTPS. */
-async function openQuicHost(
-  { config, at }: ListenersPlan,
-  listener: Listener,
-  certificate: ServedCertificate,
-  { clock, logger }: Pick<Runtime, 'clock' | 'logger'>,
-): Promise<HttpQuicServer | undefined> {
-  const { quicPort: port = listener.port } = config.s3;
-  if (nativeCore === null || port === 0) return undefined;
-  const onSocket = (socket: Duplex): void => listener.take(socket);
-  try {
-    const options = { host: at.host, port, ...certificate.current, clock, logger, onSocket };
-    return await HttpQuicServer.open(nativeCore, options);
-  } catch (error) {
-    logger.warn('cannot open the QUIC listener: replication from other sites uses HTTPS only', {
-      udpPort: port,
-      reason: messageOf(error),
-    });
-    return undefined;
   }
 }
 
-/** Starts a listener. If the address is in use, the error names the setting. */
-async function listen(
-  gateway: Gateway,
-  setting: string,
-  options: ListenOptions,
-  site?: SiteRouter,
-): Promise<Listener> {
-  try {
-    return await gateway.listen(options, site);
-  } catch (error) {
-    if (systemCodeOf(error) !== 'EADDRINUSE') throw error;
-    const who = 'another program or another node on this machine is listening there';
-    const problem = `${setting}: ${options.host}:${options.port} is taken: ${who}`;
-    throw new PredastoreError(
-      'internal',
-      `${problem}. Give each one an address or a port of its own.`,
-      error,
-    );
-  }
+function wantedBy({ config, node, certificate, ofFeatures }: ListenersPlan): readonly Wanted[] {
+  const { gateway } = node;
+  if (gateway === undefined) return [];
+  const details = { tls: certificate !== undefined };
+  const plain = plainListenerOf(config, node);
+  const plans: readonly ListenerPlan[] = [
+    { setting: MAIN_SETTING, serves: 'S3', details, ...gateway, certificate },
+    ...(plain ? [{ setting: '[s3] http_port', serves: 'S3 without encryption', ...plain }] : []),
+    ...ofFeatures,
+  ];
+  const minVersion = config.s3.minTlsVersion;
+  return plans.map((plan) => ({ ...plan, host: plan.host ?? gateway.host, minVersion }));
+}
+
+/** A changed connection limit is not worth cutting the connections for. */
+function identityOf({ setting, host, port, certificate, minVersion, frontSettings }: Wanted): string {
+  return JSON.stringify([setting, host, port, certificate && minVersion, frontSettings]);
 }
 
 /**
@@ -156,7 +180,7 @@ async function listen(
  * @internal Exported for tests.
  */
 export function connectionsFor(
-  listeners: readonly Pick<ExtraListener, 'certificate' | 'openFront'>[],
+  listeners: readonly Pick<ListenerPlan, 'certificate' | 'openFront'>[],
   limit: number,
 ): number {
   const fronts = listeners.filter(({ certificate, openFront }) => certificate && nativeCore && !openFront);

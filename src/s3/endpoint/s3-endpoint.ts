@@ -1,21 +1,35 @@
-// Holds the listeners of a node. They stay open while the components behind them restart.
+// The S3 ports of a process. They are open from early in its start until it exits, and requests wait at the
+// gate whenever no components are behind them: in the first start, a restart, a change of role and the stop.
+//
+// Invariant: health checks never wait. They fail from the moment when this node alone stops serving.
 
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
-import { createGateway, type Gateway, type GatewayOptions } from '../gateway/gateway.ts';
-import type { Readiness } from '../gateway/node-routes.ts';
-import type { RequestGate } from '../gateway/request-gate.ts';
-import { listenWhileWaiting } from '../gateway/waiting-listener.ts';
-import type { WorkerPool } from '../gateway-workers/worker-pool.ts';
-import type { Clock } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import type { SocketStore } from '../../base/platform/socket-store.ts';
 import { PROJECT_DIRECTORY } from '../../base/platform/version.ts';
-import { createGatewayWorkers } from '../gateway-workers/start-gateway-workers.ts';
-import { openListeners, type ListenersPlan, type RunningGateway } from './listeners.ts';
+import type { HttpQuicServer } from '../../net/transport/quic/http-over-quic.ts';
+import type { WorkersPlan } from '../gateway-workers/start-gateway-workers.ts';
+import type { WorkerPool } from '../gateway-workers/worker-pool.ts';
+import type { GatewayOptions, RequestHandler } from '../gateway/gateway.ts';
+import type { Readiness } from '../gateway/node-routes.ts';
+import type { SiteRouter } from '../gateway/operation.ts';
+import { RequestGate } from '../gateway/request-gate.ts';
+import { answerWhileWaiting } from '../gateway/waiting-listener.ts';
+import { Listeners, type ListenersPlan } from './listeners.ts';
 
 /** Where `npm run build` puts the files of the console. */
 export const CONSOLE_DIRECTORY = join(PROJECT_DIRECTORY, 'dist/src/tools/console');
 
-export interface EndpointPlan extends ListenersPlan {
+/** Before a stop, the running requests get this long while new ones are still served. */
+const SERVING_DRAIN_MS = 10_000;
+/** Then new ones wait, and those that are still running get this long. */
+const HOLDING_DRAIN_MS = 5_000;
+/** For the refusals of the held requests to reach their clients. */
+const LAST_REPLIES_MS = 1_000;
+const STARTING = 'this node is starting';
+
+export interface EndpointPlan extends WorkersPlan {
   readonly readiness: () => Promise<Readiness>;
   /** Whether an access log wants the requests for this bucket. */
   readonly isLogged: (bucket: string) => boolean;
@@ -23,70 +37,123 @@ export interface EndpointPlan extends ListenersPlan {
 
 export class S3Endpoint {
   readonly gate: RequestGate;
-  /** While this is true, stopping the gateway leaves the listeners open. */
-  isRestarting = false;
-  readonly #clock: Clock;
-  #open: (RunningGateway & { readonly gateway: Gateway }) | undefined;
+  readonly #runtime: Runtime;
+  readonly #listeners: Listeners;
+  /** That of stopped components still answers the health checks and the metrics. */
+  #handler: RequestHandler | undefined;
+  /** These two last through a change of role, but not through a restart, which may change their settings. */
   #workers: WorkerPool | undefined;
-  #waiting: string | undefined;
+  #quic: HttpQuicServer | undefined;
+  #isAnnounced = false;
+  #release: (() => void) | undefined;
+  #notReady: string | undefined;
   /** Whether the last probe before requests were held found the node ready and caught up. */
   #wasCaughtUp = false;
-  #closeWaitingListener: (() => Promise<void>) | undefined;
 
-  constructor(gate: RequestGate, clock: Clock) {
-    this.gate = gate;
-    this.#clock = clock;
-  }
-
-  /** Until the next `serve`, the node is not ready for this reason. */
-  async showWaiting(
-    reason: string,
-    { config, node: { gateway: at }, certificate }: Pick<ListenersPlan, 'config' | 'node' | 'certificate'>,
-  ): Promise<void> {
-    this.#waiting = reason;
-    if (this.#open !== undefined || at === undefined) return;
-    const tls = certificate && { ...certificate.current, minVersion: config.s3.minTlsVersion };
-    this.#closeWaitingListener ??= await listenWhileWaiting({
-      ...at,
-      tls,
-      reason: () => this.#waiting ?? reason,
-      clock: this.#clock,
+  constructor(runtime: Runtime, store?: SocketStore) {
+    this.gate = new RequestGate(runtime.clock);
+    this.#runtime = runtime;
+    this.#listeners = new Listeners({
+      ...runtime,
+      logger: runtime.logger.child({ part: 'gateway' }),
+      gate: this.gate,
+      store,
+      handle: (request, response, site) => this.#handle(request, response, site),
+      shouldReconnect: (socket) => this.#workers?.shouldReconnect(socket) === true,
     });
   }
 
-  /** Opens the listeners, or connects the open ones to the components of `plan`. */
-  async serve(plan: EndpointPlan, given: GatewayOptions, runtime: Runtime): Promise<RunningGateway> {
-    await this.#endWaiting();
-    const readiness = async (): Promise<Readiness> => this.#readinessWhileHeld() ?? this.#probe(plan);
-    this.#workers ??= createGatewayWorkers(
-      plan,
-      { gate: this.gate, consoleDirectory: CONSOLE_DIRECTORY },
-      runtime,
-    );
-    const own = { ...given, readiness };
-    const options = this.#workers?.connect(own, plan.isLogged) ?? own;
-    if (this.#open === undefined) {
-      const gateway = createGateway(options, this.gate);
-      this.#open = { gateway, ...(await openListeners(gateway, plan, runtime, this.#workers)) };
-    } else this.#open.gateway.replace(options);
-    return { stop: () => (this.isRestarting ? Promise.resolve() : this.close()) };
+  /** Whether this process listens on the TCP port already. */
+  readonly hasPort = (port: number): boolean => this.#listeners.has(port);
+
+  /** Call it at each start of the node. Requests wait until `serve`. */
+  async open(plan: ListenersPlan): Promise<void> {
+    this.#hold();
+    this.#notReady = STARTING;
+    await Promise.all([this.#closeWorkers(0), this.#closeQuic()]);
+    this.#isAnnounced = false;
+    await this.#listeners.apply(plan);
+  }
+
+  /** Until the next `serve`, the node is not ready for this reason. */
+  readonly showWaiting = (reason: string): void => {
+    this.#notReady = reason;
+  };
+
+  /** Connects the listeners to the components of `plan`. After `stop`, requests wait again. */
+  async serve(plan: EndpointPlan, given: GatewayOptions): Promise<{ stop(): void }> {
+    const [{ RequestHandler }, { createGatewayWorkers, startGatewayWorkers }, { openQuicListener }] =
+      await Promise.all([
+        import('../gateway/gateway.ts'),
+        import('../gateway-workers/start-gateway-workers.ts'),
+        import('./quic-listener.ts'),
+      ]);
+    const isFirst = !this.#isAnnounced;
+    const { main } = this.#listeners;
+    if (isFirst) {
+      const parts = { gate: this.gate, consoleDirectory: CONSOLE_DIRECTORY };
+      this.#workers = createGatewayWorkers(plan, parts, this.#runtime);
+      this.#quic = await openQuicListener(plan.config, main, given);
+    }
+    const own = { ...given, readiness: async () => this.#readinessWhileHeld() ?? this.#probe(plan) };
+    this.#handler = new RequestHandler(this.#workers?.connect(own, plan.isLogged) ?? own);
+    if (isFirst && this.#workers !== undefined) {
+      const address = { host: main.plan.host, port: main.listener.port, connectionsMax: main.connectionsMax };
+      await startGatewayWorkers(this.#workers, plan, address);
+    }
+    if (isFirst) this.#listeners.announce();
+    this.#isAnnounced = true;
+    this.#release?.();
+    this.#release = this.#notReady = undefined;
+    return { stop: () => this.#hold() };
+  }
+
+  /**
+   * Call it before the node stops. Afterwards no request is running, and new ones wait. One long download
+   * would keep all other clients waiting, so they are served for as long as it may take to end.
+   */
+  async drain(reason: string): Promise<void> {
+    this.#notReady = reason;
+    // The clients of the workers connect to the main thread, which can hold their requests.
+    const workersClosed = this.#closeWorkers(SERVING_DRAIN_MS + HOLDING_DRAIN_MS);
+    await this.gate.drain(SERVING_DRAIN_MS);
+    await workersClosed;
+    this.#hold();
+    if (!(await this.gate.drain(HOLDING_DRAIN_MS))) this.gate.cutRunning();
   }
 
   releaseMemory(): void {
     this.#workers?.releaseMemory();
   }
 
+  /** Call it when the process ends. Held requests get 503, and their clients connect again. */
   async close(): Promise<void> {
-    const open = this.#open;
-    this.#open = this.#workers = undefined;
-    this.gate.refuseHeld();
-    await Promise.all([open?.stop(), this.#endWaiting()]);
+    const closed = Promise.all([this.#listeners.close(LAST_REPLIES_MS), this.#closeWorkers(0)]);
+    this.gate.refuse();
+    await closed;
+    await this.#closeQuic();
   }
 
-  async #endWaiting(): Promise<void> {
-    const close = this.#closeWaitingListener;
-    this.#waiting = this.#closeWaitingListener = undefined;
-    await close?.();
+  #handle(request: IncomingMessage, response: ServerResponse, site?: SiteRouter): Promise<void> {
+    if (this.#handler !== undefined) return this.#handler.handle(request, response, this.gate.draining, site);
+    answerWhileWaiting(request, response, this.#notReady ?? STARTING);
+    return Promise.resolve();
+  }
+
+  #hold(): void {
+    this.#release ??= this.gate.hold();
+  }
+
+  async #closeWorkers(drainMs: number): Promise<void> {
+    const workers = this.#workers;
+    this.#workers = undefined;
+    await workers?.close(drainMs);
+  }
+
+  async #closeQuic(): Promise<void> {
+    const quic = this.#quic;
+    this.#quic = undefined;
+    await quic?.close();
   }
 
   async #probe(plan: EndpointPlan): Promise<Readiness> {
@@ -96,11 +163,11 @@ export class S3Endpoint {
   }
 
   /**
-   * All nodes hold requests at the same time, so a load balancer must not take them out. A node that has just
-   * joined does not catch up by holding them.
+   * When the metadata members change, all nodes hold requests at the same time, so a load balancer must not
+   * take them out. A node that has just joined does not catch up by holding them.
    */
   #readinessWhileHeld(): Readiness | undefined {
-    if (this.#waiting !== undefined) return { ready: false, reason: this.#waiting };
+    if (this.#notReady !== undefined) return { ready: false, reason: this.#notReady };
     const { state } = this.gate;
     if (state === 'open') return undefined;
     const reason = 'requests wait while the metadata members change';

@@ -37,7 +37,7 @@ export const LIVE_OPTIONS = [
 
 export type PlainOptions = Omit<GatewayOptions, (typeof LIVE_OPTIONS)[number]>;
 
-/** The settings that never change while the process runs. */
+/** The settings that never change until the node restarts. */
 export interface ProcessSettings {
   readonly node: NodeId;
   readonly logLevel: LogLevel;

@@ -121,7 +121,7 @@ export class WorkerGateway implements WorkerMethods {
 
   async close(drainMs: number): Promise<void> {
     const { clock } = this.#runtime;
-    this.#gate.refuseHeld();
+    this.#gate.refuse();
     await (await this.#listener)?.close(drainMs);
     // Requests whose connections were cut still write their access records.
     await this.#gate.drain(REPORT_DELAY_MS);

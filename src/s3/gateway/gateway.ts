@@ -8,7 +8,6 @@
 //   2. Only operations of the route tables reach the client, on behalf of the verified credential.
 //   3. Every request ends, either with a complete reply or with its connection closed.
 
-import express, { type Request, type Response } from 'express';
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { callerFieldsOf, type CredentialSource } from '../../auth/credentials.ts';
@@ -24,16 +23,15 @@ import { BODY_IDLE_TIMEOUT_MS } from '../../base/core/limits.ts';
 import type { PressureGauge } from '../../base/platform/pressure.ts';
 import type { Random } from '../../base/platform/random.ts';
 import type { SpanAttributes, Tracer } from '../../base/platform/tracer.ts';
-import { supervise } from '../../base/platform/task.ts';
 import { crossOriginHeadersOf, serviceCrossOriginHeaders, STS_CROSS_ORIGIN } from './cross-origin.ts';
-import { messageClassesOf } from './express-messages.ts';
+import { openGatedListener } from './gated-listener.ts';
 import { accessRecordOf, type AccessRecord } from './access-record.ts';
 import { GatewayMetrics, type InFlight, InFlightWatch, RequestIds } from './running-requests.ts';
 import { HandshakeFailures } from './handshake-failures.ts';
 import { HostNames, type HostNameOptions } from './host-names.ts';
 import { effectiveHeaders, readAsMinio } from './minio/signatures.ts';
 import { NodeRoutes, type NodeRouteOptions } from './node-routes.ts';
-import { Listener, type ListenOptions } from './listener.ts';
+import type { Listener, ListenOptions } from './listener.ts';
 import {
   GatewayRequest,
   type AnonymousCheck,
@@ -77,6 +75,8 @@ export interface GatewayOptions extends HostNameOptions, NodeRouteOptions {
    * While it reports pressure, every request except probes is answered with SlowDown before any other work.
    */
   readonly pressure?: PressureGauge;
+  /** The ids of keys whose requests are exempt from that, because admission control decides about them. */
+  readonly systemKeys?: readonly string[];
   /** Accepts SSE-C keys over connections without TLS, which AWS never does. */
   readonly plainCustomerKeys?: boolean;
   /** Where Signature Version 2 is accepted. If absent, it is accepted nowhere. */
@@ -97,8 +97,6 @@ export interface GatewayOptions extends HostNameOptions, NodeRouteOptions {
 export interface Gateway {
   /** With `site`, the listener serves that in place of the S3 API. */
   listen(options: ListenOptions, site?: SiteRouter): Promise<Listener>;
-  /** Serves the next requests of the open listeners with these options. */
-  replace(options: GatewayOptions): void;
 }
 
 /** ListBuckets belongs to no region; SDKs sign it for this one. */
@@ -107,34 +105,24 @@ const CLIENT_CLOSED_STATUS = 499;
 const REGION_HEADER = 'x-amz-bucket-region';
 const UNSIGNED: Authentication = { kind: 'anonymous', payload: UNSIGNED_PAYLOAD };
 
+/** A gateway whose options never change. That of a node's main thread is in s3/endpoint/. */
 export function createGateway(options: GatewayOptions, gate = new RequestGate(options.clock)): Gateway {
-  let handler = new RequestHandler(options);
-  const handshakeFailures = new HandshakeFailures(options.metrics, options.logger);
+  const { clock, logger, metrics } = options;
+  const handler = new RequestHandler(options);
+  const context = { gate, clock, logger, handshakeFailures: new HandshakeFailures(metrics, logger) };
   return {
-    replace: (next) => {
-      handler = new RequestHandler(next);
-    },
-    listen: (listenOptions, site) => {
-      const serve = (request: IncomingMessage, response: ServerResponse): void => {
-        const served = gate.pass(request, response, () =>
-          handler.handle(request, response, gate.draining, site),
-        );
-        supervise(served, options.logger, 'a request');
-      };
-      const app = express().disable('x-powered-by').disable('etag').set('query parser', false).use(serve);
-      // Express gives up on targets that it cannot parse; those get an S3 answer too.
-      return Listener.open(
-        (request, response) => app(request as Request, response as Response, () => serve(request, response)),
-        { ...options, messages: messageClassesOf(app), handshakeFailures },
+    listen: (listenOptions, site) =>
+      openGatedListener(
+        (request, response) => handler.handle(request, response, gate.draining, site),
+        context,
         listenOptions,
-      );
-    },
+      ),
   };
 }
 
 type Verified = Pick<GatewayRequestParts, 'target' | 'headers' | 'authentication' | 'context' | 'body'>;
 
-class RequestHandler {
+export class RequestHandler {
   readonly #options: GatewayOptions;
   readonly #verifier: SignatureVerifier;
   readonly #metrics: GatewayMetrics;
@@ -145,6 +133,7 @@ class RequestHandler {
   readonly #senderOf: SenderResolver;
   /** Names this process in errors, as `x-amz-id-2` does at AWS. */
   readonly #hostId: string;
+  readonly #systemClaims: readonly string[];
 
   constructor(options: GatewayOptions) {
     this.#options = options;
@@ -155,6 +144,7 @@ class RequestHandler {
     this.#hosts = new HostNames(options);
     this.#senderOf = senderResolver(options.trustedProxies ?? []);
     this.#hostId = options.random.bytes(24).toString('base64');
+    this.#systemClaims = (options.systemKeys ?? []).map((id) => `AWS4-HMAC-SHA256 Credential=${id}/`);
     this.#nodeRoutes = new NodeRoutes(options);
   }
 
@@ -241,7 +231,7 @@ class RequestHandler {
     if (exchange.protocol !== undefined) return this.#answerQuery(exchange, entry, body);
     const url = request.url ?? '/';
     // Admin calls are served under pressure too, because an operator may be responding to it.
-    if (!isAdminCall(url, hostBucket)) this.#refuseUnderPressure(response);
+    if (!isAdminCall(url, hostBucket) && !this.#namesSystemKey(request)) this.#refuseUnderPressure(response);
     requireHeaderSize(request.rawHeaders);
     const target = parseTarget(url, hostBucket);
     const headers = readableHeaders(request.headers, request.rawHeaders, target.query);
@@ -370,6 +360,11 @@ class RequestHandler {
     return isSignInCall(raw, hostBucket)
       ? signInCall(method, raw, this.#options.console !== undefined)
       : undefined;
+  }
+
+  /** A false claim gains nothing but the check of its signature. */
+  #namesSystemKey({ headers: { authorization = '' } }: IncomingMessage): boolean {
+    return this.#systemClaims.some((claim) => authorization.startsWith(claim));
   }
 
   #refuseUnderPressure(response: ServerResponse): void {

@@ -11,11 +11,11 @@ import { assert } from '../../base/core/assert.ts';
 import { systemCodeOf } from '../../base/core/errors.ts';
 import { HTTP_HEAD_BYTES_MAX, REQUEST_BUFFER_BYTES_MAX } from '../../base/core/limits.ts';
 import type { Clock } from '../../base/platform/clock.ts';
+import { descriptorOf, listenAt, type ListenAddress } from '../../base/platform/listening-socket.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { ALPN_PROTOCOLS, secureContextOf } from '../../base/platform/tls-fallback.ts';
 import {
   handshakeFailureOf,
-  limitSendQueue,
   openTlsFront,
   type FrontOptions,
   type HandshakeFailure,
@@ -27,10 +27,7 @@ import type { MessageClasses } from './express-messages.ts';
 import type { HandshakeFailures } from './handshake-failures.ts';
 import { PLAIN_REFUSAL, UnparsedRequests, watchHandshakes } from './unparsed-requests.ts';
 
-export interface ListenOptions {
-  readonly host: string;
-  /** With 0, the system chooses a free port. */
-  readonly port: number;
+export interface ListenOptions extends ListenAddress {
   /** Absent: plain HTTP, for loopback and behind proxies that terminate TLS. */
   readonly tls?: FrontCertificate;
   readonly connectionsMax?: number;
@@ -41,7 +38,7 @@ export interface ListenOptions {
 }
 
 /** Accepts connections, terminates their TLS and passes them to the HTTP server. */
-export type ListenerFront = Pick<TlsFront, 'port' | 'onSocket' | 'secure' | 'end' | 'closed'>;
+export type ListenerFront = Pick<TlsFront, 'port' | 'descriptor' | 'onSocket' | 'secure' | 'end' | 'closed'>;
 
 export interface ListenerContext extends Pick<Runtime, 'clock' | 'logger'> {
   readonly handshakeFailures?: HandshakeFailures;
@@ -121,10 +118,15 @@ export class Listener {
     server.on('tlsClientError', (error: Error, socket: Socket) => {
       onRefused(handshakeFailureOf(error, socket));
     });
-    if (front === undefined) await listen(server, options);
+    if (front === undefined) await listenAt(server, options);
     else serveBehind(front, server);
     server.on('error', (error) => context.logger.error('S3 listener failed', { error }));
     return new Listener(server, front, { sockets, clock: context.clock });
+  }
+
+  /** That of the listening socket, until `close`. */
+  get descriptor(): number | undefined {
+    return this.#front?.descriptor ?? descriptorOf(this.#server);
   }
 
   /** Sets the certificate for new connections. Open connections are unaffected. */
@@ -209,7 +211,7 @@ function connectionEventOf(server: Server): 'secureConnection' | 'connection' {
 
 /** Returns undefined if the server must terminate TLS itself. */
 async function frontFor(
-  { tls, host, port, openFront }: ListenOptions,
+  { tls, host, port, inherited, openFront }: ListenOptions,
   connectionsMax: number,
   { clock, logger }: ListenerContext,
   onRefused: FrontOptions['onRefused'],
@@ -221,6 +223,7 @@ async function frontFor(
     ...withVersion(tls),
     host,
     port,
+    inherited,
     connectionsMax,
     refusal,
     clock,
@@ -234,17 +237,6 @@ function serveBehind(front: ListenerFront, server: Server): void {
   front.onSocket = (socket) => server.emit('connection', socket);
   // Node.js enforces its header timeout only after this event.
   server.emit('listening');
-}
-
-function listen(server: Server, { host, port }: ListenOptions): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once('error', reject);
-    server.listen(port, host, () => {
-      server.off('error', reject);
-      limitSendQueue(server);
-      resolve();
-    });
-  });
 }
 
 function serverFor(tls: FrontCertificate | undefined, { messages, clock }: ListenerContext): Server {

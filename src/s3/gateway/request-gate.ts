@@ -1,5 +1,5 @@
-// Holds new HTTP requests while the node restarts its components or moves to another NATS server, so that
-// clients see a delay instead of an error.
+// Holds new HTTP requests while the node starts, stops, restarts its components or moves to another NATS
+// server, so that clients see a delay instead of an error.
 //
 // Invariants:
 //   1. A connection has at most one request here (connection.ts), so the connection limit bounds the queue.
@@ -9,13 +9,14 @@
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { settledWithin, type Clock, type Timer } from '../../base/platform/clock.ts';
+import { minioProbeOf } from './minio/health-checks.ts';
 
 /** The AWS CLI gives up on a silent connection after 60 s. */
 const HOLD_MAX_MS = 55_000;
 const PROBE_URL = /^\/-\/(healthz|readyz(\?caught-up)?|metrics)$/;
 const REFUSAL =
   '<?xml version="1.0" encoding="UTF-8"?>\n<Error><Code>ServiceUnavailable</Code>' +
-  '<Message>This node is waiting for its metadata members.</Message></Error>';
+  '<Message>This node is starting, stopping or waiting for its cluster.</Message></Error>';
 
 interface HeldRequest {
   readonly request: IncomingMessage;
@@ -34,9 +35,9 @@ export class RequestGate {
   follower: GateFollower | undefined;
   readonly #clock: Clock;
   readonly #held: HeldRequest[] = [];
-  readonly #whenIdle = new Set<() => void>();
+  /** The S3 requests that are running, with their ends. */
+  readonly #running = new Map<IncomingMessage, Promise<void>>();
   #holds = 0;
-  #running = 0;
   #expiry: Timer | undefined;
   #hasExpired = false;
   #draining = drainingController();
@@ -52,7 +53,7 @@ export class RequestGate {
 
   /** Whether no S3 request is running on this thread. */
   get isIdle(): boolean {
-    return this.#running === 0;
+    return this.#running.size === 0;
   }
 
   /** Fires when the requests that are running now should end, so that long polls do not delay a drain. */
@@ -62,7 +63,7 @@ export class RequestGate {
 
   /** Calls `serve` now, or after the release. Probes are never held. */
   pass(request: IncomingMessage, response: ServerResponse, serve: () => Promise<void>): Promise<void> {
-    if (this.#holds === 0 || PROBE_URL.test(request.url ?? '')) return this.#run(request, serve);
+    if (this.#holds === 0 || isProbe(request)) return this.#run(request, serve);
     if (!this.#hasExpired)
       return new Promise((resolve) => this.#held.push({ request, response, serve, resolve }));
     refuseAsWaiting(response);
@@ -74,7 +75,7 @@ export class RequestGate {
     this.#holds += 1;
     this.#endLongPolls();
     this.follower?.setHeld(true);
-    this.#expiry ??= this.#clock.after(HOLD_MAX_MS, () => this.#expire());
+    this.#expiry ??= this.#clock.after(HOLD_MAX_MS, () => this.refuse());
     let isReleased = false;
     return () => {
       if (isReleased) return;
@@ -84,23 +85,26 @@ export class RequestGate {
     };
   }
 
-  /** Resolves with whether the running S3 requests ended within `limitMs`. */
+  /** Resolves with whether the S3 requests that are running now ended within `limitMs`. */
   async drain(limitMs: number): Promise<boolean> {
-    const ended = await Promise.all([this.#drainOwn(limitMs), this.follower?.drain(limitMs)]);
-    return !ended.includes(false);
+    this.#endLongPolls();
+    const running = [...this.#running];
+    const ends = Promise.allSettled(running.map(([, end]) => end));
+    const [isFollowerDrained] = await Promise.all([
+      this.follower?.drain(limitMs),
+      settledWithin(this.#clock, limitMs, ends),
+    ]);
+    return isFollowerDrained !== false && !running.some(([request]) => this.#running.has(request));
   }
 
-  async #drainOwn(limitMs: number): Promise<boolean> {
-    if (this.#running === 0) return true;
-    let waiter = (): void => undefined;
-    const idle = new Promise<void>((resolve) => this.#whenIdle.add((waiter = resolve)));
-    await settledWithin(this.#clock, limitMs, idle);
-    this.#whenIdle.delete(waiter);
-    return this.#running === 0;
+  /** Closes the connections of the S3 requests that are running on this thread. */
+  cutRunning(): void {
+    for (const { socket } of this.#running.keys()) socket.destroy();
   }
 
-  /** Answers the held requests with 503, because the node stops or has waited for too long. */
-  refuseHeld(): void {
+  /** Answers 503 instead of holding, because the node stops or has waited for too long. */
+  refuse(): void {
+    this.#hasExpired = this.#holds > 0;
     this.#endLongPolls();
     for (const { response, resolve } of this.#held.splice(0)) {
       refuseAsWaiting(response);
@@ -109,30 +113,18 @@ export class RequestGate {
   }
 
   /** An admin call is not counted, because it may be the one that waits for the drain. */
-  #run({ url }: IncomingMessage, serve: () => Promise<void>): Promise<void> {
-    if (url?.startsWith('/-/') === true) return serve();
-    this.#running += 1;
-    return serve().then(this.#onEnd, this.#onFailure);
+  #run(request: IncomingMessage, serve: () => Promise<void>): Promise<void> {
+    if (request.url?.startsWith('/-/') === true) return serve();
+    const end = serve();
+    const forget = (): boolean => this.#running.delete(request);
+    this.#running.set(request, end);
+    void end.then(forget, forget);
+    return end;
   }
-
-  readonly #onEnd = (): void => {
-    this.#running -= 1;
-    if (this.#running === 0) for (const waiter of this.#whenIdle) waiter();
-  };
-
-  readonly #onFailure = (error: unknown): never => {
-    this.#onEnd();
-    throw error;
-  };
 
   #endLongPolls(): void {
     this.#draining.abort();
     this.#draining = drainingController();
-  }
-
-  #expire(): void {
-    this.#hasExpired = true;
-    this.refuseHeld();
   }
 
   #open(): void {
@@ -143,6 +135,10 @@ export class RequestGate {
     for (const { request, serve, resolve } of this.#held.splice(0))
       resolve(request.socket.destroyed ? undefined : this.#run(request, serve));
   }
+}
+
+function isProbe(request: IncomingMessage): boolean {
+  return PROBE_URL.test(request.url ?? '') || minioProbeOf(request) !== undefined;
 }
 
 function drainingController(): AbortController {

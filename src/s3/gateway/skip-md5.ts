@@ -10,7 +10,7 @@ export function asksToSkipMd5(headers: Headers, checksum: AnnouncedChecksum | un
   return !isChunked && checksum?.kind.algorithm === 'crc64nvme';
 }
 
-/** For a gateway without storage. It may call a node of an earlier version, which refuses `SkipMD5`. */
+/** For calls to another node. That may run an earlier version, which refuses `SkipMD5`. */
 export function withMd5Always(client: S3Client): S3Client {
   return {
     call: (operation, parameters, options) => {

@@ -1,8 +1,14 @@
-// Answers on the S3 port while the node waits for its peers and has no gateway yet, so that `/-/readyz` and
-// `predastore status` can say why. S3 requests get 503, which clients retry.
+// Answers on the S3 port while the node has no gateway yet, so that `/-/readyz` and `predastore status` can
+// say why. A container that has yet to find its cluster has no other listener than the one here.
 
 import { once } from 'node:events';
-import { createServer, type RequestListener, type Server } from 'node:http';
+import {
+  createServer,
+  type IncomingMessage,
+  type RequestListener,
+  type Server,
+  type ServerResponse,
+} from 'node:http';
 import { createServer as createSecureServer, type ServerOptions } from 'node:https';
 import type { Socket } from 'node:net';
 import { lagFree, type Clock } from '../../base/platform/clock.ts';
@@ -22,17 +28,19 @@ export interface WaitingListenerOptions {
   readonly clock: Clock;
 }
 
+/** Answers health checks. Every other request gets 503, which clients retry. */
+export function answerWhileWaiting(request: IncomingMessage, response: ServerResponse, reason: string): void {
+  const probe = minioProbeOf(request) ?? request.url ?? '';
+  const headers = { 'Content-Type': 'text/plain', Connection: 'close' };
+  if (probe === '/-/healthz' || probe === MINIO_PROBES.live) response.writeHead(200, headers).end('ok\n');
+  else if (probe.startsWith('/-/readyz')) response.writeHead(503, headers).end(`${reason}\n`);
+  else refuseAsWaiting(response);
+}
+
 /** Resolves with the function that closes the listener. */
 export async function listenWhileWaiting(options: WaitingListenerOptions): Promise<() => Promise<void>> {
   const { host, port, tls, reason, clock } = options;
-  const answer: RequestListener = (request, response) => {
-    const { url } = request;
-    const isLiveProbe = url === '/-/healthz' || minioProbeOf(request) === MINIO_PROBES.live;
-    const headers = { 'Content-Type': 'text/plain', Connection: 'close' };
-    if (isLiveProbe) response.writeHead(200, headers).end('ok\n');
-    else if (url === '/-/readyz') response.writeHead(503, headers).end(`${reason()}\n`);
-    else refuseAsWaiting(response);
-  };
+  const answer: RequestListener = (request, response) => answerWhileWaiting(request, response, reason());
   const server: Server = tls === undefined ? createServer(answer) : createSecureServer(tls, answer);
   server.maxConnections = CONNECTIONS_MAX;
   const sockets = new Set<Socket>();

@@ -3,7 +3,6 @@
 
 import { availableParallelism } from 'node:os';
 import { natsEnvironment } from '../../cluster/nats-server/nats-environment.ts';
-import { NatsSupervisor } from '../../cluster/nats-server/nats-supervisor.ts';
 import { RestartableNodes } from '../../node/restartable-nodes.ts';
 import { warningsAboutNode } from '../../base/platform/node-release.ts';
 import { applyProcessSettings, optimizeEarly } from '../../base/platform/process-flags.ts';
@@ -95,10 +94,8 @@ async function serve(command: ResolvedSettings, asked: Promise<NodeJS.Signals>):
   const nodes = new RestartableNodes(settings, { reload, log, environment: process.env }, runtime);
   const node = await Promise.race([nodes.start(), asked]);
   if (typeof node === 'string') {
-    // Nothing was served yet, so there is nothing to drain. Only a nats-server may have to write before it
-    // ends.
     logger.info('told to end while starting', { signal: node });
-    await NatsSupervisor.stopAll();
+    await nodes.stop();
     return;
   }
   optimizeEarly();

@@ -84,7 +84,7 @@ test('a node without a supervisor restarts with its edited file, and the command
   );
   const { code, stdout, stderr } = await machine.predastore('restart');
   expect({ code, stdout }).toEqual({ code: 0, stdout: expect.stringMatching(/^Restarted node 1\. Healthy/) });
-  expect(stderr).toContain('Restarting node 1. Meanwhile all requests fail');
+  expect(stderr).toContain('Restarting node 1. Meanwhile all requests wait');
   expect([await machine.pid(), await restarts(), await read()]).toEqual([pid, 1, 'content']);
   expect((await machine.predastore('stat', 'declared')).code).toBe(0);
 }, 180_000);

@@ -41,7 +41,7 @@ test.each([
     isMember: true,
     isOriginal: false,
     startsAlone: async () => isAlone,
-    onWaiting: async () => undefined,
+    onWaiting: () => undefined,
   };
   const check = new RollbackCheck({ plan, connection, admin, view, replicas: 1, clock, logger });
   const look = async () => {
@@ -72,7 +72,9 @@ test.each([
     isMember: true,
     isOriginal,
     startsAlone: async () => false,
-    onWaiting: (reason) => Promise.reject(new PredastoreError('invalid-config', reason)),
+    onWaiting: (reason) => {
+      throw new PredastoreError('invalid-config', reason);
+    },
   };
   const outcome = await planes.open(nats.urls, 1, earlier.directory, { isForming: true, rollback }).then(
     () => 'serving',

@@ -16,7 +16,7 @@ const ENVIRONMENT = {
   HOME: '/home/predastore',
 };
 /** `RestartSec` and `RestartPreventExitStatus` of config/predastore.service. */
-const RESTART_MS = 5_000;
+const RESTART_MS = 2_000;
 export const MISUSE = 2;
 const RECENT_LINES = 40;
 /** The operator presses Ctrl-C after this time. */

@@ -29,7 +29,7 @@ export interface RollbackSources {
   readonly directory: DataDirectory;
   readonly clusterKey: Uint8Array;
   readonly startsAlone: RollbackPlan['startsAlone'];
-  readonly showWaiting: (reason: string) => Promise<void>;
+  readonly showWaiting: (reason: string) => void;
 }
 
 export async function rollbackPlanOf(sources: RollbackSources): Promise<RollbackPlan> {
@@ -57,10 +57,10 @@ export async function rollbackPlanOf(sources: RollbackSources): Promise<Rollback
     isMember,
     isOriginal: !hasForgottenPeers && (await isOriginal(directory)),
     startsAlone,
-    onWaiting: async (reason) => {
+    onWaiting: (reason) => {
       if (isSingle() !== wasSingle)
         throw new PredastoreError('server-unsuitable', 'the metadata has moved to other NATS servers');
-      await showWaiting(reason);
+      showWaiting(reason);
     },
   };
 }

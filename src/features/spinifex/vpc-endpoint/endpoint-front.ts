@@ -9,7 +9,6 @@
 //   3. Peers that have not sent a valid header yet are limited in number and in time.
 
 import { constants, X509Certificate } from 'node:crypto';
-import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer, type SecureContextOptions, type Server, type TLSSocket } from 'node:tls';
@@ -23,10 +22,10 @@ import type { LogFields } from '../../../base/platform/log.ts';
 import { ALPN_PROTOCOLS, secureContextOf } from '../../../base/platform/tls-fallback.ts';
 import {
   handshakeFailureOf,
-  limitSendQueue,
   type FrontCertificate,
   type FrontOptions,
 } from '../../../base/platform/tls-front.ts';
+import { descriptorOf, listenAt } from '../../../base/platform/listening-socket.ts';
 import { LogThrottle } from '../../../base/platform/log-throttle.ts';
 import type { CounterMetric } from '../../../base/platform/metrics.ts';
 import { parseProxyHeader, PROXY_PREFIX_BYTES, proxyPayloadBytes, type ProxyHeader } from './proxy-header.ts';
@@ -104,14 +103,17 @@ export class EndpointFront implements ListenerFront {
   static async open(parts: EndpointFrontParts, options: FrontOptions): Promise<EndpointFront> {
     const front = new EndpointFront(parts, options, await readAuthority(parts.caFile));
     const server = front.#relays;
-    await once(server.listen(options.port, options.host), 'listening');
-    limitSendQueue(server);
+    await listenAt(server, options);
     server.on('error', (error) => parts.logger.error('the VPC endpoint listener failed', { error }));
     return front;
   }
 
   get port(): number {
     return (this.#relays.address() as AddressInfo).port;
+  }
+
+  get descriptor(): number | undefined {
+    return descriptorOf(this.#relays);
   }
 
   secure(certificate: FrontCertificate): void {
@@ -269,7 +271,7 @@ function certificateProblemOf(relay: TLSSocket): string | undefined {
   return usages?.includes(CLIENT_AUTH_USAGE) === true ? undefined : 'no client-auth usage';
 }
 
-async function readAuthority(file: string): Promise<Buffer> {
+export async function readAuthority(file: string): Promise<Buffer> {
   try {
     const pem = await readFile(file);
     // Node.js ignores a CA that it cannot parse.

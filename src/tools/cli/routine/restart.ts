@@ -196,12 +196,12 @@ function obstacleOf({ nodes, health }: ClusterState, { before, storing, force }:
   return unready && `Node ${unready.id} is ${unready.condition}.`;
 }
 
-/** Which requests fail while the process is down, as a clause; undefined if the others serve all of them. */
+/** Which requests wait or fail while the process is down, as a clause; undefined if the others serve all of them. */
 function pauseOf({ nodes: ids }: NodeProcess, { nodes, health }: ClusterState): string | undefined {
   const members = health.metadata_nodes ?? [];
-  const isOnlyNode = nodes.every(({ id }) => ids.includes(id));
-  if (isOnlyNode || (members.length < MACHINES_WITHOUT_PAUSE_MIN && ids.some((id) => members.includes(id))))
-    return 'all requests fail, because the metadata is unavailable';
+  if (nodes.every(({ id }) => ids.includes(id))) return 'all requests wait';
+  if (members.length < MACHINES_WITHOUT_PAUSE_MIN && ids.some((id) => members.includes(id)))
+    return 'all requests wait for the metadata, and those at other nodes may fail';
   if ((health.failures_tolerated ?? 0) >= ids.length) return undefined;
   const stopped = counted(ids.length, 'more stopped node');
   return `requests that need its shards or its metadata replica fail, because the cluster does not tolerate ${stopped}`;

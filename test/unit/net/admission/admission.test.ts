@@ -113,6 +113,15 @@ describe('request slots', () => {
     await clock.advance(0);
     expect([gone.refused, queued.admitted.length]).toEqual([['cancelled'], 1]);
   });
+
+  test('the pressure that tenants cause does not refuse the system account', async () => {
+    const node = { pressure: undefined };
+    const { admission } = setUp({ pressure: () => node.pressure });
+    for (const account of [SYSTEM_ACCOUNT, 'tenant']) (await admission.admit(account)).end();
+    node.pressure = 'memory';
+    await expect(async () => admission.admit('tenant')).rejects.toMatchObject(OVERLOADED);
+    expect(await admission.admit(SYSTEM_ACCOUNT)).toBeDefined();
+  });
 });
 
 describe('the memory budget', () => {

@@ -1,6 +1,6 @@
 // Held requests are served after the release, or refused, and never lost.
 
-import { expect, test } from '@jest/globals';
+import { expect, jest, test } from '@jest/globals';
 import { RequestGate } from '../../../../src/s3/gateway/request-gate.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 
@@ -10,7 +10,9 @@ function bench() {
   const outcomes = [];
   const send = (url, { socket = { destroyed: false }, work = Promise.resolve() } = {}) => {
     const response = { writeHead: (status) => ({ end: () => outcomes.push(`${url} ${status}`) }) };
-    return gate.pass({ url, socket }, response, () => work.then(() => void outcomes.push(url)));
+    return gate.pass({ url, socket, method: 'GET', headers: {} }, response, () =>
+      work.then(() => void outcomes.push(url)),
+    );
   };
   return { clock, gate, outcomes, send };
 }
@@ -22,10 +24,11 @@ test('requests wait for the last release, probes do not, and one whose client ha
   first();
   first();
   await send('/-/healthz');
-  expect(outcomes).toEqual(['/-/healthz']);
+  await send('/minio/health/ready');
+  expect(outcomes.splice(0)).toEqual(['/-/healthz', '/minio/health/ready']);
   second();
   await Promise.all(held);
-  expect(outcomes).toEqual(['/-/healthz', '/bucket/a']);
+  expect(outcomes).toEqual(['/bucket/a']);
 });
 
 test('a drain ends with the running requests, or says that they outlast it', async () => {
@@ -38,6 +41,19 @@ test('a drain ends with the running requests, or says that they outlast it', asy
   const late = gate.drain(1_000);
   finish();
   expect(await late).toBe(true);
+});
+
+test('a drain does not wait for the requests that begin after it, and those can be cut', async () => {
+  const { gate, send } = bench();
+  let finish;
+  const [early, late] = [{ destroy: jest.fn() }, { destroy: jest.fn() }];
+  void send('/bucket/early', { socket: early, work: new Promise((resolve) => (finish = resolve)) });
+  const drained = gate.drain(1_000);
+  void send('/bucket/late', { socket: late, work: new Promise(() => undefined) });
+  finish();
+  expect(await drained).toBe(true);
+  gate.cutRunning();
+  expect([early, late].map(({ destroy }) => destroy.mock.calls.length)).toEqual([0, 1]);
 });
 
 test('a hold that lasts a minute answers 503 until it is released', async () => {

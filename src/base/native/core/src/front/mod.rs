@@ -16,7 +16,7 @@ mod worker;
 use std::collections::HashMap;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
-use std::os::fd::{AsRawFd, IntoRawFd, OwnedFd};
+use std::os::fd::{AsRawFd, FromRawFd, IntoRawFd, OwnedFd, RawFd};
 use std::os::unix::net::UnixStream;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, Weak};
@@ -52,6 +52,7 @@ const GONE: f64 = -1.0;
 pub struct Front {
     shared: Arc<Shared>,
     port: u16,
+    descriptor: Option<RawFd>,
 }
 
 impl Front {
@@ -64,6 +65,7 @@ impl Front {
 /// Has no certificate until `frontSecure`.
 /// With an empty `ip` it listens nowhere, and gets its connections after `frontAssist`.
 #[napi(catch_unwind)]
+#[allow(clippy::too_many_arguments)]
 pub fn front_open(
     env: Env,
     listener: Listener,
@@ -72,9 +74,15 @@ pub fn front_open(
     Whole(connections): Whole,
     Whole(threads): Whole,
     refusal: BufferSlice,
+    inherited: Option<Whole<RawFd>>,
 ) -> Result<External<Front>> {
     let config = config(Vec::new(), Vec::new(), 12)?;
-    let mut socket = if ip.is_empty() { None } else { Some(listen(SocketAddr::new(ip.parse()?, port))?) };
+    let mut socket = match inherited {
+        Some(Whole(descriptor)) => Some(listen(duplicate(descriptor)?)?),
+        None if ip.is_empty() => None,
+        None => Some(listen(TcpListener::bind(SocketAddr::new(ip.parse()?, port))?)?),
+    };
+    let descriptor = socket.as_ref().map(AsRawFd::as_raw_fd);
     let address = socket.as_ref().map(TcpListener::local_addr).transpose()?;
     let port = address.map_or(0, |address| address.port());
     let mailboxes =
@@ -110,12 +118,17 @@ pub fn front_open(
         (FIRST_THREAD..source.mailboxes.len()).map(start).collect()
     })?;
     Home::settle(env, channel, Box::new(home.ok_or("no worker")?))?;
-    Ok(Front { shared, port }.into())
+    Ok(Front { shared, port, descriptor }.into())
 }
 
 #[napi(catch_unwind)]
 pub fn front_port(front: &External<Front>) -> u16 {
     front.port
+}
+
+#[napi(catch_unwind)]
+pub fn front_descriptor(front: &External<Front>) -> Option<RawFd> {
+    front.descriptor
 }
 
 /// What new connections are shown.
@@ -223,8 +236,17 @@ pub fn config(certificates: Vec<u8>, key: Vec<u8>, oldest: u32) -> Result<Arc<Se
     Ok(Arc::new(config))
 }
 
-fn listen(address: SocketAddr) -> io::Result<TcpListener> {
-    let listener = TcpListener::bind(address)?;
+fn duplicate(descriptor: RawFd) -> io::Result<TcpListener> {
+    // SAFETY: the call only fails for an invalid descriptor, and its result has no other owner.
+    unsafe {
+        match libc::fcntl(descriptor, libc::F_DUPFD_CLOEXEC, 0) {
+            -1 => Err(io::Error::last_os_error()),
+            copy => Ok(TcpListener::from_raw_fd(copy)),
+        }
+    }
+}
+
+fn listen(listener: TcpListener) -> io::Result<TcpListener> {
     listener.set_nonblocking(true)?;
     // SAFETY: a socket of ours that listens already: only its backlog changes.
     match unsafe { libc::listen(listener.as_raw_fd(), BACKLOG) } {

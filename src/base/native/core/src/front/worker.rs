@@ -185,7 +185,10 @@ impl Worker {
         if !shared.is_closing.load(Ordering::SeqCst) {
             return false;
         }
-        self.listener = None;
+        if let Some(listener) = self.listener.take() {
+            // Closing does not end the watch while systemd has the socket too. This cannot fail.
+            let _ = self.poll.forget(listener.as_raw_fd());
+        }
         // Nobody waits for clients that have everything and do not hang up.
         let done = self.connections.iter().filter(|(_, line)| line.connection().has_parted());
         for id in done.map(|(id, _)| *id).collect::<Vec<_>>() {

@@ -1,0 +1,25 @@
+// Under pressure, the gateway refuses a request before it checks the signature, unless it names a system key.
+
+import { ListBucketsCommand, S3Client } from '@aws-sdk/client-s3';
+import { expect, test } from '@jest/globals';
+import { startGateway } from '../../../support/test-gateway.ts';
+import { ACCESS_KEY, REGION, SECRET_KEY } from '../../../support/test-signer.ts';
+
+test.each([
+  ['another key', SECRET_KEY, 'SlowDown'],
+  [ACCESS_KEY, SECRET_KEY, 'served'],
+  [ACCESS_KEY, 'a wrong secret', 'SignatureDoesNotMatch'],
+])('with the system key "%s", a request signed with "%s" is %s', async (key, secretAccessKey, expected) => {
+  const gateway = await startGateway({ pressure: () => 'memory', systemKeys: [key] });
+  const credentials = { accessKeyId: ACCESS_KEY, secretAccessKey };
+  const s3 = new S3Client({ endpoint: gateway.endpoint, region: REGION, credentials, maxAttempts: 1 });
+
+  const outcome = await s3.send(new ListBucketsCommand({})).then(
+    () => 'served',
+    (error) => error.name,
+  );
+
+  s3.destroy();
+  await gateway.close();
+  expect(outcome).toBe(expected);
+});
