@@ -12,7 +12,7 @@ NATS_CLI_VERSION := v0.5.0
 CHECKS := $(addprefix check-,format rust-and-shell lint layers asyncapi dead contracts compatibility site prose tests)
 
 .DEFAULT_GOAL := help
-.PHONY: help compile build dev test-servers test-tools shipped-programs nats-cli test test-all test-durations test-long test-without-core test-long-without-core test-faults test-growth test-site test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit docs certs bench bench-overload bench-disk-space bench-perturbation clean \
+.PHONY: help compile build dev test-servers test-tools shipped-programs nats-cli test test-all test-durations test-long test-without-core test-long-without-core test-faults test-growth test-site test-guests test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit docs certs bench bench-overload bench-disk-space bench-perturbation clean \
 	release package test-package image test-image docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 EVERYDAY := dev test check test-all build docs
@@ -85,6 +85,9 @@ test-growth: build ## grow one machine to seven in network namespaces, under a w
 
 test-site: package ## a small site's life under systemd; needs root; ARGS='--from OLD.deb' and the options of site-life.sh
 	./scripts/test/site-life.sh --to "$(PACKAGES)/$$(grep -o 'predastore_.*_amd64\.deb' $(PACKAGES)/SHA256SUMS)" $(ARGS)
+
+test-guests: package ## what a client with one address feels of restarts and crashes under systemd; needs root and Go; ARGS: see site-life.sh
+	./scripts/test/site-life.sh guests --to "$(PACKAGES)/$$(grep -o 'predastore_.*_amd64\.deb' $(PACKAGES)/SHA256SUMS)" $(ARGS)
 
 test-kubernetes: image ## follow docs/guide/kubernetes.md on a real kubelet, in namespaces; needs root and containerd
 	./scripts/test/test-kubernetes.sh $(ARGS)

@@ -8,6 +8,12 @@
 #   --seed TEXT    repeats the sizes, the order of the events and the machines that they hit
 #   --only EVENT   sets the site up with --to, and runs only this event; you can repeat the option
 #
+# With `guests` as the first argument, it instead measures what a client with one address feels of trouble on its
+# node. That takes --to, --machines and --only, and also needs Go:
+#
+#   --rounds N       how often each restart and crash happens; default 20
+#   --without-core   turns the native core off
+#
 # Needs root, debootstrap, systemd-container, iproute2, restic, python3, a C compiler and loop devices, on x64.
 # BARE_ROOT names the result of an earlier debootstrap with libfaketime, which is only copied. The machines live in
 # namespaces that reach no other host and end with the run. Exits with 1 if a promise was broken, and then keeps
@@ -33,11 +39,18 @@ if [ -z "${BARE_ROOT:-}" ]; then
 fi
 cc -O2 -pthread -o "$work/delay-syncs" "$checkout/test/support/perturbation/delay-syncs.c"
 
+program=site-life
+if [ "${1:-}" = guests ]; then
+  program=$1
+  shift
+  go build -C "$checkout/test/support/guests/go" -buildvcs=false -o "$work/guest"
+fi
+
 # The shell stays as process 1, because it reaps orphans.
 export AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED=true
 SITE_DIRECTORY=$work SITE_CGROUPS="${groups[*]}" setpriv --pdeathsig KILL \
   unshare --net --mount --pid --fork --kill-child --mount-proc \
   sh -c 'mount -t tmpfs tmpfs /run && mount --make-rshared / && node "$@"; exit $?' sh \
-  --import "$checkout/test/support/typescript-hooks.js" "$checkout/test/support/site-life/main.ts" "$@" ||
+  --import "$checkout/test/support/typescript-hooks.js" "$checkout/test/support/$program/main.ts" "$@" ||
   { echo "The disks and the logs are in $work." && exit 1; }
 rm -rf "$work"

@@ -70,6 +70,7 @@ async function storm(name: string, plan: Partial<StormPlan> & { nodes: number })
   const file = process.env['FAULTS_REPORT'];
   if (file !== undefined) await writeFile(file.replace('%', name), JSON.stringify(report, null, 2));
   expect({ seed: report.seed, losses: report.losses }).toEqual({ seed: report.seed, losses: [] });
+  expect(report.volumeFailures).toEqual([]);
   expect(report.leaks).toEqual([]);
   expect(report.rottenBits).toBe(40);
   expect(report.snapshots).toBeGreaterThan(1);

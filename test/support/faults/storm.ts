@@ -14,6 +14,7 @@ import { FaultCluster, STREAM_MESSAGES, type FaultClusterOptions } from './fault
 import { drawSchedule, runEpisode, type Episode, type FaultName } from './nemesis.ts';
 import { Pulse } from './pulse.ts';
 import { SnapshotWorkload } from './snapshot-workload.ts';
+import { StormVolumes } from './storm-volumes.ts';
 import { VersionedWorkload, type Versioning } from './versioned-workload.ts';
 import { WatchedBucket } from './watched-bucket.ts';
 import { Workload } from './workload.ts';
@@ -55,6 +56,8 @@ export interface StormReport {
   readonly troubles: Readonly<Record<string, number>>;
   /** Lost, mixed or stale answers, with their histories. */
   readonly losses: readonly string[];
+  /** Calls of a volume that failed three times, although the cluster could have served them. */
+  readonly volumeFailures: readonly string[];
   /** Requests, pinned segments and admitted bytes that a node still holds after all clients have gone. */
   readonly leaks: readonly string[];
   /** Unplanned ends and warnings worth a look, from the logs. */
@@ -114,6 +117,7 @@ ${plan.config ?? ''}`;
     chance: chance.fork('snapshots'),
   });
   const appends = new AppendWorkload({ wires, pulses, chance: chance.fork('appends') });
+  const volumes = new StormVolumes(cluster);
   try {
     for (const pulse of pulses) pulse.start();
     await defineSecondClass(cluster, plan.parityShards);
@@ -124,16 +128,17 @@ ${plan.config ?? ''}`;
     disks.checkProtection();
     const rottenBits = await cluster.rot(victim, plan.rottenBits ?? 0, chance.fork('rot'));
     disks.noteDamage({ node: victim, kind: 'corrupt' });
+    await volumes.prepare();
     const schedule = drawSchedule({ ...plan, nodes: cluster.nodes }, chance.fork('schedule'));
-    for (const running of [...workloads, ...mirrors, snapshots, appends]) running.start();
+    for (const running of [...workloads, ...mirrors, snapshots, appends, volumes]) running.start();
     const faults: Record<string, number> = {};
     for (const episode of schedule) {
       plan.onEpisode?.(episode, performance.now() - beganAt);
       faults[episode.fault] = (faults[episode.fault] ?? 0) + 1;
-      await runEpisode(cluster, episode);
+      await volumes.during(episode, () => runEpisode(cluster, episode));
       disks.checkProtection();
     }
-    await Promise.all([...workloads, snapshots].map((running) => running.stop()));
+    await Promise.all([...workloads, snapshots, volumes].map((running) => running.stop()));
     await cluster.bringUp(cluster.nodes);
     await appends.finish();
     for (const audited of [...workloads, ...mirrors, snapshots, appends]) await audited.audit();
@@ -155,12 +160,13 @@ ${plan.config ?? ''}`;
         ...[...workloads, snapshots, appends].flatMap((workload) => workload.verdict()),
         ...mirrors.flatMap(({ violations }) => violations),
       ],
+      volumeFailures: volumes.verdict(),
       leaks: await leftBehind(cluster),
       logs: await countLogs(cluster),
     };
   } finally {
     await Promise.all(
-      [...workloads, ...mirrors, snapshots, appends, ...pulses].map((running) => running.stop()),
+      [...workloads, ...mirrors, snapshots, appends, volumes, ...pulses].map((running) => running.stop()),
     );
     if (process.env['FAULTS_KEEP_LOGS'] !== undefined)
       await keepLogs(cluster, process.env['FAULTS_KEEP_LOGS']);

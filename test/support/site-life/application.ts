@@ -10,7 +10,7 @@ import { tell } from '../soak/supervised-run.ts';
 const ATTEMPTS = 3;
 const RETRY_PAUSE_MS = 500;
 const PAUSE_AFTER_FAILURE_MS = 3_000;
-const TIMEOUT_MS = 40_000;
+const TIMEOUT_MS = 60_000;
 
 export interface Access {
   readonly accessKeyId: string;
@@ -21,6 +21,11 @@ export interface Access {
 }
 
 export const statusOf = (error): number | undefined => error.$metadata?.httpStatusCode;
+
+export function mayPass(error): boolean {
+  const status = statusOf(error) ?? 503;
+  return status >= 500 && status !== 507;
+}
 
 export class Gateways {
   readonly access: Access;
@@ -44,15 +49,18 @@ export class Gateways {
     const turn = (this.#turn += 1);
     for (let attempt = 1; ; attempt += 1) {
       try {
-        const abortSignal = AbortSignal.timeout(TIMEOUT_MS);
-        const reply = await this.#clientOf(this.endpoint(turn + attempt)).send(command, { abortSignal });
-        return { ...reply, bytes: reply.Body && Buffer.from(await reply.Body.transformToByteArray()) };
+        return await this.sendOnce(command, turn + attempt);
       } catch (error) {
-        const status = statusOf(error) ?? 503;
-        if (attempt === ATTEMPTS || status < 500 || status === 507) throw error;
+        if (attempt === ATTEMPTS || !mayPass(error)) throw error;
         await sleep(attempt * RETRY_PAUSE_MS);
       }
     }
+  }
+
+  async sendOnce(command, turn: number) {
+    const abortSignal = AbortSignal.timeout(TIMEOUT_MS);
+    const reply = await this.#clientOf(this.endpoint(turn)).send(command, { abortSignal });
+    return { ...reply, bytes: reply.Body && Buffer.from(await reply.Body.transformToByteArray()) };
   }
 
   #clientOf(endpoint: string): S3Client {

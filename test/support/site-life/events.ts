@@ -21,12 +21,14 @@ const FILL_LIMIT_MS = 900_000;
 const WRONG_CLOCK_MS = 75_000;
 
 /** Follows docs/guide/upgrade.md. */
-export async function upgrade({ machines }: Site, deb: string): Promise<void> {
+export async function upgrade({ machines, volume }: Site, deb: string): Promise<void> {
   await machines[0].run('predastore status --wait');
   for (const machine of machines) {
-    await machine.run('systemctl stop predastore');
+    // Release 0.6.0 and earlier ones close their ports when they stop.
+    const keepsPorts = Number(await machine.run('systemctl show -P NFileDescriptorStore predastore')) > 0;
     await machine.install(deb);
-    await machine.run('systemctl start predastore; predastore status --wait');
+    const restart = () => machine.run('systemctl restart predastore; predastore status --wait');
+    await (machine === machines[0] && !keepsPorts ? volume.duringOutage(restart) : restart());
   }
   const { state } = JSON.parse(await machines[0].run('predastore upgrade status --json'));
   assert.equal(state, 'ready-to-finalize');

@@ -19,6 +19,8 @@ export interface MachinePlan {
   readonly disksMib: readonly number[];
   readonly linkMbit: number;
   readonly syncDelayMs: number;
+  /** For each disk, the directory of its image. Default: beside the root. */
+  readonly images?: readonly string[];
 }
 
 export interface Outcome {
@@ -189,7 +191,7 @@ export class Machine {
   }
 
   #imageOf(disk: number): string {
-    return `${this.root}-disk${disk}.img`;
+    return join(this.plan.images?.[disk - 1] ?? this.#work, `machine${this.plan.number}-disk${disk}.img`);
   }
 
   #pathOf(disk: number): string {

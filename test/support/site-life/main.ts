@@ -39,6 +39,8 @@ const EVENTS = {
   'lost-disk': events.loseDisk,
   'new-subnet': events.move,
 };
+/** No node can serve during these. A single machine may lose its metadata with a disk. */
+const OUTAGES = ['power-cut', 'new-subnet', ...(options.machines === '1' ? ['lost-disk'] : [])];
 for (const name of options.only ?? [])
   assert(Object.hasOwn(EVENTS, name), `--only takes one of these: ${Object.keys(EVENTS).join(', ')}`);
 assert(['1', '3'].includes(options.machines), '--machines takes 1 or 3');
@@ -72,8 +74,8 @@ async function live(): Promise<void> {
   async function happen(names: readonly string[]): Promise<void> {
     for (const name of names) {
       tell(name);
-      await EVENTS[name](site, chance.fork(name));
-      await operator.settle(name);
+      const run = () => EVENTS[name](site, chance.fork(name)).then(() => operator.settle(name));
+      await (OUTAGES.includes(name) ? site.volume.duringOutage(run) : run());
       await verify();
     }
   }

@@ -1,6 +1,8 @@
 // The messages on which the operator acts, each with the steps that it or the manual's procedure gives.
 
 import { DeleteObjectsCommand, ListObjectsV2Command } from '@aws-sdk/client-s3';
+import { acceptsConnections } from '../../../src/cluster/nats-server/port-probes.ts';
+import { until } from '../until.ts';
 import type { Machine } from './machine.ts';
 import type { Site } from './site.ts';
 
@@ -44,15 +46,20 @@ export const REMEDIES: readonly Remedy[] = [
   {
     // The steps are those of docs/guide/recovery.md for the disk with the data directory.
     asks: /node-(\d+)\/[^"\n]*mount a new one in its place, and run `predastore recover`/,
-    async follow({ machines }, [, node]) {
+    async follow({ machines, volume }, [, node]) {
       const machine = machines[Number(node) - 1];
-      await machine.run('systemctl stop predastore');
-      machine.exchangeDisk(1);
       const peer = machines.find((other) => other !== machine);
       const disks = machine.disks.slice(1).map((disk) => `--disk /mnt/disk${disk}/predastore`);
       const options = [...disks, ...(peer === undefined ? [] : [`--peer ${peer.address}`])].join(' ');
-      await machine.run(`install -d -o predastore -m 700 /mnt/disk1/predastore
-        predastore recover ${options} --apply; systemctl start predastore`);
+      const recover = async () => {
+        await machine.run('systemctl stop predastore');
+        machine.exchangeDisk(1);
+        await machine.run(`install -d -o predastore -m 700 /mnt/disk1/predastore
+          predastore recover ${options} --apply; systemctl start predastore`);
+        // The node then holds the requests that it cannot serve yet.
+        await until(() => acceptsConnections(machine.address, 8443));
+      };
+      await (machine === machines[0] ? volume.duringOutage(recover) : recover());
       return `recovered node ${machine.plan.number} on a new disk`;
     },
   },

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { SeededChance } from '../seeded-chance.ts';
 import { untilValue } from '../until.ts';
-import { Gateways, type Application } from './application.ts';
+import { Gateways, type Access, type Application } from './application.ts';
 import { Backups } from './backups.ts';
 import { Machine, type MachinePlan } from './machine.ts';
 import { Records } from './records.ts';
@@ -34,6 +34,7 @@ export interface Site {
   readonly gateways: Gateways;
   readonly applications: readonly Application[];
   readonly records: Records;
+  readonly volume: Volume;
   /** The bytes of shards for one byte of an object. */
   readonly expansion: number;
 }
@@ -50,12 +51,8 @@ export function drawMachines(count: number, work: string, chance: SeededChance):
   return plans.map((plan) => new Machine(work, process.env['BARE_ROOT'], plan));
 }
 
-export async function setUp(
-  machines: Machine[],
-  deb: string,
-  work: string,
-  chance: SeededChance,
-): Promise<Site> {
+/** Boots the machines, installs the package and makes them one cluster. */
+export async function formCluster(machines: readonly Machine[], deb: string, work: string): Promise<Access> {
   const [first, ...others] = machines;
   await Promise.all(machines.map((machine) => machine.boot().then(() => machine.install(deb))));
   const options = `--data-dir ${DATA_DIRECTORY} --no-start --json`;
@@ -80,14 +77,24 @@ export async function setUp(
   const [ca, caFile] = [readFileSync(join(first.root, created.ca_file)), join(work, 'ca.pem')];
   writeFileSync(caFile, ca);
   const { region, access_key_id: accessKeyId, secret_access_key: secretAccessKey } = created;
-  const access = { region, accessKeyId, secretAccessKey, ca, caFile };
+  return { region, accessKeyId, secretAccessKey, ca, caFile };
+}
+
+export async function setUp(
+  machines: Machine[],
+  deb: string,
+  work: string,
+  chance: SeededChance,
+): Promise<Site> {
+  const access = await formCluster(machines, deb, work);
   const gateways = new Gateways(access, () => machines.map(({ address }) => address));
   const records = new Records(gateways, chance.fork('records'));
   const backups = new Backups(gateways, chance.fork('backups'), join(work, 'restic'));
-  const applications = [new Volume(gateways, chance.fork('volume')), backups, records];
+  const volume = new Volume(gateways, chance.fork('volume'));
+  const applications = [volume, backups, records];
   await Promise.all(applications.map((application) => application.prepare()));
   for (const application of applications) void application.run();
-  return { machines, gateways, applications, records, expansion: others.length > 0 ? 1.5 : 2 };
+  return { machines, gateways, applications, records, volume, expansion: machines.length > 1 ? 1.5 : 2 };
 }
 
 async function start(machine: Machine): Promise<void> {

@@ -1,9 +1,13 @@
 // Uses a bucket as Viperblock does for one volume: it writes chunks of 4 MiB once, overwrites a checkpoint that
 // names the live ones, reads small ranges, and deletes the chunks that the checkpoint no longer names.
+//
+// It knows only the first machine, and makes three attempts. A call that fails is a fault, unless the store is
+// full or an event has declared an outage.
 
 import * as s3 from '@aws-sdk/client-s3';
+import { withThreeAttempts } from '../faults/volume.ts';
 import { SEED_BYTES, verifiableBytes } from '../verifiable-bytes.ts';
-import { Application, statusOf } from './application.ts';
+import { Application, mayPass, statusOf } from './application.ts';
 
 const CHUNK_BYTES = 4 * 1024 * 1024;
 const BLOCK_BYTES = 4096;
@@ -23,9 +27,16 @@ export class Volume extends Application {
   /** The last acknowledged checkpoint, and those whose outcome is unknown. */
   #checkpoints: string[] = [];
   #written = 0;
+  #outages = { begun: 0, ended: 0 };
+
+  /** The node of the volume is stopped during `work`, or the cluster cannot serve. */
+  async duringOutage<T>(work: () => Promise<T>): Promise<T> {
+    this.#outages.begun += 1;
+    return work().finally(() => (this.#outages.ended += 1));
+  }
 
   async prepare(): Promise<void> {
-    await this.gateways.send(new s3.CreateBucketCommand({ Bucket: this.bucket }));
+    await this.#send(new s3.CreateBucketCommand({ Bucket: this.bucket }));
     for (let place = 0; place < CHUNKS; place += 1) await this.#write(place);
   }
 
@@ -46,24 +57,33 @@ export class Volume extends Application {
     for (const chunk of this.#live) await this.#checkRange(chunk, 0, CHUNK_BYTES);
   }
 
+  async #send(command) {
+    const { ended } = this.#outages;
+    try {
+      return await withThreeAttempts(() => this.gateways.sendOnce(command, 0), mayPass);
+    } catch (error) {
+      if (this.#outages.begun === ended && mayPass(error)) this.noteWrong(`a call has failed: ${error}`);
+      throw error;
+    }
+  }
+
   async #write(place: number): Promise<void> {
     const key = `chunks/chunk.${String((this.#written += 1)).padStart(8, '0')}.bin`;
     const content = verifiableBytes(CHUNK_BYTES, this.chance.bytes(SEED_BYTES));
-    await this.gateways.send(new s3.PutObjectCommand({ Bucket: this.bucket, Key: key, Body: content }));
+    await this.#send(new s3.PutObjectCommand({ Bucket: this.bucket, Key: key, Body: content }));
     this.#live[place] = { key, content };
     const Body = this.#live.map((chunk) => chunk.key).join('\n');
     this.#checkpoints.push(Body);
-    await this.gateways.send(new s3.PutObjectCommand({ Bucket: this.bucket, Key: CHECKPOINT, Body }));
+    await this.#send(new s3.PutObjectCommand({ Bucket: this.bucket, Key: CHECKPOINT, Body }));
     this.#checkpoints = [Body];
   }
 
   async #collectGarbage(): Promise<void> {
     const listing = new s3.ListObjectsV2Command({ Bucket: this.bucket, Prefix: 'chunks/' });
-    const { Contents = [] } = await this.gateways.send(listing);
+    const { Contents = [] } = await this.#send(listing);
     const stored = new Set<string>(Contents.map(({ Key }) => Key));
     for (const { key } of this.#live) if (!stored.delete(key)) this.noteWrong(`the listing lacks ${key}`);
-    for (const Key of stored)
-      await this.gateways.send(new s3.DeleteObjectCommand({ Bucket: this.bucket, Key }));
+    for (const Key of stored) await this.#send(new s3.DeleteObjectCommand({ Bucket: this.bucket, Key }));
   }
 
   async #checkCheckpoint(): Promise<void> {
@@ -78,7 +98,7 @@ export class Volume extends Application {
 
   async #read(Key: string, Range?: string): Promise<Buffer> {
     try {
-      return (await this.gateways.send(new s3.GetObjectCommand({ Bucket: this.bucket, Key, Range }))).bytes;
+      return (await this.#send(new s3.GetObjectCommand({ Bucket: this.bucket, Key, Range }))).bytes;
     } catch (error) {
       if (statusOf(error) === 404) this.noteWrong(`${Key} is gone`);
       throw error;
