@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { createServer } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import { acceptsConnections } from '../../../src/cluster/nats-server/port-probes.ts';
 import { hasAwsClients } from '../../support/aws-clients/pinned-clients.ts';
 import { GoLikeStore } from '../../support/go-like-store.ts';
 import { GuideBlocks } from '../../support/guide-blocks.ts';
@@ -24,7 +25,7 @@ import {
   withIam,
 } from '../../support/spinifex-host.ts';
 import { SystemdContainer } from '../../support/systemd-container.ts';
-import { untilValue } from '../../support/until.ts';
+import { until, untilValue } from '../../support/until.ts';
 
 const { TEST_PACKAGES, SYSTEMD_ROOT } = process.env;
 const MIGRATION = 'from-go-predastore.md';
@@ -102,6 +103,7 @@ function onHost(commands) {
 function testOperation() {
   test('the extra file takes effect', async () => {
     await run(OPERATION, '');
+    await run(OPERATION, 'Upgrade from 0.6.0');
     await run(OPERATION, 'Settings');
 
     await container.run(`curl --fail http://${HOST_ADDRESS}:8660/readyz`);
@@ -178,6 +180,27 @@ function testOperation() {
       const rules = await container.run('nft list ruleset');
       expect(rules).toContain('tcp dport { 4222, 4248, 7660, 9660 }');
       expect(rules).not.toContain('19660');
+    });
+
+    test.each([
+      'systemctl restart spinifex-predastore',
+      'systemctl restart spinifex.target',
+      'kill -9 $(systemctl show -P MainPID spinifex-predastore)',
+    ])('"%s" refuses no connection', async (command) => {
+      const [before, refusals] = [await unitProperty('MainPID'), []];
+      let isBack = false;
+      const probing = until(async () => {
+        if (!(await acceptsConnections(HOST_ADDRESS, 8443))) refusals.push(Date.now());
+        return isBack;
+      }, 120_000);
+
+      await container.run(command);
+      await until(async () => ![before, '0'].includes(await unitProperty('MainPID')));
+      expect(await s3(`predastore/${CHUNK}`)).toBe('a chunk');
+      isBack = true;
+
+      await probing;
+      expect(refusals).toEqual([]);
     });
 
     // From here on, the packages do not differ.
