@@ -17,13 +17,15 @@ import { encodeName } from '../metadata/subjects.ts';
 import type { Clock } from '../base/platform/clock.ts';
 import { ACCESS_KEY_PREFIX } from './key-lineage.ts';
 
-export function recordsOfView(keys: AccessKeyTable): AccessKeyRecords {
+export function recordsOfView(keys: AccessKeyTable, isBehind?: () => boolean): AccessKeyRecords {
   return {
     // A key that another node has just created may not be in this view yet. Only ids in this store's format
     // are looked up.
     find: (id) => {
       const viewed = keys.get(id);
       if (viewed === undefined) return id.startsWith(ACCESS_KEY_PREFIX) ? keys.current(id) : undefined;
+      // An import can give a key of another format a new secret, which the node that serves does not check.
+      if (!id.startsWith(ACCESS_KEY_PREFIX) && isBehind?.() === true) return keys.current(id);
       // An inactive key may have been activated a moment ago.
       return viewed.status === undefined ? viewed : keys.current(id);
     },

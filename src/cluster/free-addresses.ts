@@ -79,9 +79,9 @@ export async function findAddressProblem(
       const problem = `${nameOf(place)} is also the address for ${twin.what}`;
       return { problem, remedy: 'Give each an address or a port of its own.' };
     }
-    if (place.protocol === 'tcp' && hasPort?.(place.port) === true) continue;
     const error = await tryToListen(place);
-    if (error !== undefined) return explainListenError(place, error);
+    const isOwn = systemCodeOf(error) === 'EADDRINUSE' && place.protocol === 'tcp' && hasPort?.(place.port);
+    if (error !== undefined && isOwn !== true) return explainListenError(place, error);
   }
   return undefined;
 }

@@ -62,12 +62,14 @@ export interface IdentityPlan {
   readonly name: string;
   /** Keys that were made while the cluster ran; absent where a node has no view of the metadata. */
   readonly accessKeys?: AccessKeyTable;
-  /** Absent under the same condition. */
+  /** Whether that view may lack changes of the last seconds. */
+  readonly isViewBehind?: () => boolean;
+  /** Absent where a node has no view. */
   readonly sessionTables?: SessionTables;
 }
 
 export async function startIdentities(
-  { config, bus, time, clusterKey, name, accessKeys, sessionTables }: IdentityPlan,
+  { config, bus, time, clusterKey, name, accessKeys, isViewBehind, sessionTables }: IdentityPlan,
   runtime: Omit<Runtime, 'metrics'>,
 ): Promise<Identities> {
   const { clock } = runtime;
@@ -79,7 +81,9 @@ export async function startIdentities(
   const reader = new KvReader({ ...runtime, connection: bus.control, logger });
   const made: AccessKeys = new AccessKeys({
     records:
-      accessKeys === undefined ? new RemoteAccessKeys(bus.control, reader, clock) : recordsOfView(accessKeys),
+      accessKeys === undefined
+        ? new RemoteAccessKeys(bus.control, reader, clock)
+        : recordsOfView(accessKeys, isViewBehind),
     configured,
     roleIdentity: (key, role) => sessions?.identityOfRoleKey(key, role),
     cipher: accessKeyCipher(clusterKey),

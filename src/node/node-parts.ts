@@ -138,7 +138,13 @@ export class NodeParts {
     await this.#layout.requireCurrentSettings({ mayRestart: this.#recovery === undefined });
     await this.#serveSettings(bus, { layout: this.#layout, members: metadata.members });
     const tables = { accessKeys: metadata.accessKeys, sessionTables: metadata, time: services.time };
-    const identities = await this.#startIdentities({ bus, clusterKey: keys.clusterKey, ...tables });
+    const isViewBehind = (): boolean => (metadata.viewProblem ?? metadata.pace.problem) !== undefined;
+    const identities = await this.#startIdentities({
+      bus,
+      clusterKey: keys.clusterKey,
+      isViewBehind,
+      ...tables,
+    });
     if ((await metadata.status()).fenced) {
       this.isFenced = true;
       await this.#storeWatch?.stop();
@@ -286,7 +292,8 @@ export class NodeParts {
   async #answerProbes(observer: LeaderObserver, host: HostObserver): Promise<void> {
     await this.#parts.start(
       'readiness checks',
-      () => this.#resources.adminPort?.observe(host),
+      () =>
+        this.#resources.adminPort?.observe({ ...host, isEnding: () => this.#resources.endpoint.isEnding }),
       (end) => end?.(),
     );
     await this.#parts.start(
@@ -347,7 +354,10 @@ export class NodeParts {
   }
 
   #startIdentities(
-    parts: Pick<IdentityPlan, 'bus' | 'time' | 'clusterKey' | 'accessKeys' | 'sessionTables'>,
+    parts: Pick<
+      IdentityPlan,
+      'bus' | 'time' | 'clusterKey' | 'accessKeys' | 'isViewBehind' | 'sessionTables'
+    >,
   ): Promise<Identities> {
     const { config, node } = this.#settings;
     return this.#parts.run('identities', () =>

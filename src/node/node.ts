@@ -114,6 +114,7 @@ async function startOnce(
     await builder.followAddress(settings);
     return { ...node, isFenced: builder.isFenced };
   } catch (error) {
+    endpoint.showWaiting('this node could not start');
     await node.stop();
     throw error;
   }

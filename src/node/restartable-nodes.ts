@@ -29,7 +29,7 @@ import type { RunningNode } from './node.ts';
 
 const RETRY_MS = 5_000;
 const TRIAL_MS = 30_000;
-/** EX_TEMPFAIL, after which every `Restart=` but `no` has systemd start the next process. */
+/** EX_TEMPFAIL, after which both `Restart=always` and `on-failure` start the next process. */
 const EXIT_TO_RESTART = 75;
 const FROM_OUTSIDE = 'Restart it on its machine, for example with `systemctl restart predastore`';
 
@@ -127,6 +127,8 @@ export class RestartableNodes implements ProcessControl, Omit<RunningNode, 'stop
       this.restartProblem = await this.#tryStart(this.#sources.reload, 'its files');
       if (this.restartProblem === undefined) return;
       if ((await this.#tryStart(() => previous, 'its previous settings')) === undefined) return;
+      // A node that cannot start refuses connections.
+      await Promise.all([this.#sockets?.clear(), this.#endpoint.close()]);
       await clock.sleep(RETRY_MS);
     }
   }

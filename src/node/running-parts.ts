@@ -10,7 +10,7 @@ import { PredastoreError } from '../base/core/errors.ts';
 import { within, type Clock, type TimeoutClock } from '../base/platform/clock.ts';
 import type { Logger } from '../base/platform/log.ts';
 
-/** From the first signal to the end of every part that has no watchdog. */
+/** From the end of the S3 requests to the end of every part that has no watchdog. */
 export const DRAIN_LIMIT_MS = 30_000;
 
 interface Part {

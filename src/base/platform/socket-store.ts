@@ -42,13 +42,13 @@ syscall(0 + $ARGV[0], fileno $socket, $message, 0) >= 0 or die "sendmsg: $!\n";
 exec 'systemd-notify', 'STATUS=' or die "systemd-notify: $!\n";`;
 
 export class SocketStore {
-  readonly #directory: string;
+  readonly #directories: readonly string[];
   readonly #logger: Logger;
   /** The sockets of the previous process that no listener has taken yet. */
   readonly #inherited = new Set<Socket>();
 
-  private constructor(directory: string, logger: Logger) {
-    this.#directory = directory;
+  private constructor(directories: readonly string[], logger: Logger) {
+    this.#directories = directories;
     this.#logger = logger;
   }
 
@@ -60,7 +60,7 @@ export class SocketStore {
       logger.warn(NOT_KEPT, { reason: 'the unit lacks NotifyAccess or RuntimeDirectory', remedy: REMEDY });
       return undefined;
     }
-    const store = new SocketStore(directories.replace(/:.*/, ''), logger);
+    const store = new SocketStore(directories.split(':'), logger);
     const names = environment['LISTEN_PID'] === pid ? environment['LISTEN_FDNAMES']?.split(':') : [];
     for (const [index, name] of names?.entries() ?? []) {
       if (name !== SOCKET_NAME) continue;
@@ -106,7 +106,8 @@ export class SocketStore {
 
   /** From now on the sockets also outlive a crash. */
   async noteStarted(): Promise<void> {
-    await this.#attempt(() => writeFile(join(this.#directory, STARTED_FILE), ''));
+    for (const directory of this.#directories)
+      await this.#attempt(() => writeFile(join(directory, STARTED_FILE), ''));
   }
 
   /** A node serves without the store too. */

@@ -48,6 +48,7 @@ export interface AdmittedRequest extends BodyAdmission {
 const PORTION_BYTES = 1024 * 1024;
 /** `/-/readyz` mentions a refusal for this long. */
 const REFUSAL_SHOWN_MS = 5_000;
+const SPARED_MS = 5_000;
 const SAMPLE_MS = 100;
 const READS_RUNNING_MAX = 8;
 const READS_STARTING_MAX = 2;
@@ -78,6 +79,7 @@ export class Admission {
   readonly #scheduleSample: () => void;
   readonly #systemReads: ReadPacer;
   readonly #tenantReads: ReadPacer;
+  #tenantRefusedMs = -Infinity;
   #lastRefusal: { readonly reason: Refusal; readonly atMs: number } | undefined;
 
   constructor(options: AdmissionOptions) {
@@ -124,23 +126,31 @@ export class Admission {
     return isRecent ? REFUSALS[last.reason] : undefined;
   }
 
-  /** For a caller that refuses its request if this gives a reason. The refusal is counted. */
+  /** For a caller that refuses a tenant's request if this gives a reason. The refusal is counted. */
   readonly checkPressure: PressureGauge = () => {
     const kind = this.#options.pressure();
-    if (kind !== undefined) this.#refusals.add(1, { reason: 'pressure' });
+    if (kind === undefined) return undefined;
+    this.#refusals.add(1, { reason: 'pressure' });
+    this.#tenantRefusedMs = this.#options.clock.monotonicMs();
     return kind;
   };
 
   /** Waits until the request may run, or fails with `overloaded`. Anonymous callers share one account. */
   admit(accountId: string | undefined, signal?: AbortSignal): MaybePromise<AdmittedRequest> {
-    // While tenants share the node with the system account, refusing theirs is what relieves it.
-    const isSpared = accountId === SYSTEM_ACCOUNT && this.#slots.isLimited;
-    if (this.#options.pressure() !== undefined && !isSpared) throw this.#refuse('pressure');
+    if (this.#options.pressure() !== undefined && !this.#isSpared(accountId)) throw this.#refuse('pressure');
     const claimant = { account: accountId ?? '', signal };
     const slot = this.#slots.take(claimant);
     this.#scheduleSample();
     const reads = accountId === SYSTEM_ACCOUNT ? this.#systemReads : this.#tenantReads;
     return whenResolved(slot, (taken) => new RunningRequest(claimant, taken, this.#budgets, reads));
+  }
+
+  /** While the pressure refuses tenants, that is what relieves the node, and the system account goes on. */
+  #isSpared(accountId: string | undefined): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (accountId === SYSTEM_ACCOUNT) return nowMs - this.#tenantRefusedMs < SPARED_MS;
+    this.#tenantRefusedMs = nowMs;
+    return false;
   }
 
   #refuse(reason: Refusal): PredastoreError {

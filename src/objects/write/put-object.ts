@@ -45,7 +45,9 @@ export async function putObject(
     withPendingWrite(context.metadata, async (pending): Promise<PutOutcome> => {
       pending.cancellation = request.cancellation;
       const { record, nearFull, overflow } = await store(context, request, { body, signal, pending });
-      // If this throws, the commit may have taken place. The shards are left to the orphan collector.
+      // A caller that has gone may have written the key again elsewhere.
+      signal.throwIfAborted();
+      // If this throws, the commit may have taken place. Either way the orphan collector gets the shards.
       const outcome = await commit(
         context,
         request,

@@ -92,18 +92,15 @@ export class Listeners {
     const inherited = await Promise.all(wanted.map(async (one) => store?.take(one)));
     const identities = wanted.map(identityOf);
     const outdated = [...this.#open.values()].filter((open) => !identities.includes(identityOf(open.plan)));
-    const isCleared = outdated.length > 0 || store?.inheritedPorts[0] !== undefined;
-    if (isCleared) await store?.clear();
+    if (outdated.length > 0 || store?.inheritedPorts[0] !== undefined) await store?.clear();
     await this.#close(outdated, 0);
     const connectionsMax = connectionsFor(wanted, descriptorsLimit());
     for (const [index, one] of wanted.entries()) {
-      const kept = this.#open.get(one.setting);
-      const open = kept ?? (await this.#listen(one, connectionsMax, inherited[index]));
+      const open = this.#open.get(one.setting) ?? (await this.#listen(one, connectionsMax, inherited[index]));
       const { listener } = open;
       open.plan = one;
       one.certificate?.follow((next) => listener.secure({ ...next, minVersion: one.minVersion }));
-      const isStored = !isCleared && (kept ?? inherited[index]) !== undefined;
-      if (!isStored) await store?.keep(present(listener.descriptor, 'the socket of a listener'));
+      await store?.keep(present(listener.descriptor, 'the socket of a listener'));
     }
   }
 

@@ -5,6 +5,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
+import { settledWithin } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { SocketStore } from '../../base/platform/socket-store.ts';
 import { PROJECT_DIRECTORY } from '../../base/platform/version.ts';
@@ -47,6 +48,8 @@ export class S3Endpoint {
   #isAnnounced = false;
   #release: (() => void) | undefined;
   #notReady: string | undefined;
+  /** Why the node ends, from `drain` until the next `open`. Components that start meanwhile change nothing. */
+  #ending: string | undefined;
   /** Whether the last probe before requests were held found the node ready and caught up. */
   #wasCaughtUp = false;
 
@@ -63,6 +66,10 @@ export class S3Endpoint {
     });
   }
 
+  get isEnding(): boolean {
+    return this.#ending !== undefined;
+  }
+
   /** Whether this process listens on the TCP port already. */
   readonly hasPort = (port: number): boolean => this.#listeners.has(port);
 
@@ -70,6 +77,7 @@ export class S3Endpoint {
   async open(plan: ListenersPlan): Promise<void> {
     this.#hold();
     this.#notReady = STARTING;
+    this.#ending = undefined;
     await Promise.all([this.#closeWorkers(0), this.#closeQuic()]);
     this.#isAnnounced = false;
     await this.#listeners.apply(plan);
@@ -103,8 +111,10 @@ export class S3Endpoint {
     }
     if (isFirst) this.#listeners.announce();
     this.#isAnnounced = true;
-    this.#release?.();
-    this.#release = this.#notReady = undefined;
+    if (!this.isEnding) {
+      this.#release?.();
+      this.#release = this.#notReady = undefined;
+    }
     return { stop: () => this.#hold() };
   }
 
@@ -113,20 +123,23 @@ export class S3Endpoint {
    * would keep all other clients waiting, so they are served for as long as it may take to end.
    */
   async drain(reason: string): Promise<void> {
-    this.#notReady = reason;
+    this.#ending = reason;
     // The clients of the workers connect to the main thread, which can hold their requests.
     const workersClosed = this.#closeWorkers(SERVING_DRAIN_MS + HOLDING_DRAIN_MS);
-    await this.gate.drain(SERVING_DRAIN_MS);
-    await workersClosed;
+    await Promise.all([
+      this.gate.drain(SERVING_DRAIN_MS),
+      settledWithin(this.#runtime.clock, SERVING_DRAIN_MS, workersClosed),
+    ]);
     this.#hold();
     if (!(await this.gate.drain(HOLDING_DRAIN_MS))) this.gate.cutRunning();
+    await workersClosed;
   }
 
   releaseMemory(): void {
     this.#workers?.releaseMemory();
   }
 
-  /** Call it when the process ends. Held requests get 503, and their clients connect again. */
+  /** Call it when the process ends, or the node cannot start. Held requests get 503, and their clients connect again. */
   async close(): Promise<void> {
     const closed = Promise.all([this.#listeners.close(LAST_REPLIES_MS), this.#closeWorkers(0)]);
     this.gate.refuse();
@@ -136,7 +149,7 @@ export class S3Endpoint {
 
   #handle(request: IncomingMessage, response: ServerResponse, site?: SiteRouter): Promise<void> {
     if (this.#handler !== undefined) return this.#handler.handle(request, response, this.gate.draining, site);
-    answerWhileWaiting(request, response, this.#notReady ?? STARTING);
+    answerWhileWaiting(request, response, this.#ending ?? this.#notReady ?? STARTING);
     return Promise.resolve();
   }
 
@@ -167,7 +180,8 @@ export class S3Endpoint {
    * take them out. A node that has just joined does not catch up by holding them.
    */
   #readinessWhileHeld(): Readiness | undefined {
-    if (this.#notReady !== undefined) return { ready: false, reason: this.#notReady };
+    const own = this.#ending ?? this.#notReady;
+    if (own !== undefined) return { ready: false, reason: own };
     const { state } = this.gate;
     if (state === 'open') return undefined;
     const reason = 'requests wait while the metadata members change';

@@ -64,10 +64,13 @@ export class RequestGate {
   /** Calls `serve` now, or after the release. Probes are never held. */
   pass(request: IncomingMessage, response: ServerResponse, serve: () => Promise<void>): Promise<void> {
     if (this.#holds === 0 || isProbe(request)) return this.#run(request, serve);
-    if (!this.#hasExpired)
-      return new Promise((resolve) => this.#held.push({ request, response, serve, resolve }));
-    refuseAsWaiting(response);
-    return Promise.resolve();
+    // A machine that joins tries the other nodes.
+    if (this.#hasExpired || request.url?.startsWith('/-/join/') === true) {
+      refuseAsWaiting(response);
+      return Promise.resolve();
+    }
+    if (request.method !== 'GET' && request.method !== 'HEAD') cancelAtEndOfInput(request, response);
+    return new Promise((resolve) => this.#held.push({ request, response, serve, resolve }));
   }
 
   /** Holds new requests until every returned function has been called. */
@@ -135,6 +138,17 @@ export class RequestGate {
     for (const { request, serve, resolve } of this.#held.splice(0))
       resolve(request.socket.destroyed ? undefined : this.#run(request, serve));
   }
+}
+
+/**
+ * The end of the input may mean a client that still waits for its reply (connection.ts). A write that was held
+ * is not given that benefit, because it could replace a later one. After a long body, the end shows only when
+ * the write has read that body, which is still before its commit.
+ */
+function cancelAtEndOfInput({ socket }: IncomingMessage, response: ServerResponse): void {
+  const cancel = (): void => void socket.destroy();
+  socket.once('end', cancel);
+  response.once('close', () => socket.off('end', cancel));
 }
 
 function isProbe(request: IncomingMessage): boolean {

@@ -30,7 +30,7 @@ async function readiness(machine: Machine, passing = /^$/) {
     const probe = { endpoint: machine.endpoint, path: READY_PATH, ca: [machine.access.ca], names: [] };
     const outcome = await probeEndpoint(probe);
     body = outcome.kind === 'answer' ? outcome.body.trim() : '';
-    return body !== '' && !passing.test(body);
+    return !['', 'this node is starting'].includes(body) && !passing.test(body);
   }, 120_000);
   return body;
 }

@@ -16,6 +16,8 @@ import { until, untilValue } from '../../support/until.ts';
 
 const CHUNK_BYTES = 4 * 1024 * 1024;
 const READERS = 8;
+/** The larger bodies fill the buffers, so that the node does not read to the end of the connection. */
+const ABANDONED_BYTES = [100, 600_000, 1_500_000];
 const LARGE = randomBytes(32 * 1024 * 1024);
 
 jest.setTimeout(240_000);
@@ -105,18 +107,29 @@ describe('three nodes', () => {
   beforeAll(() => startCluster({ nodes: 3, later: 1, dataShards: 2, parityShards: 1 }));
   afterAll(closeCluster);
 
-  test('a node that waits for its cluster holds requests, and fails its readiness at once', async () => {
+  test('a node that waits for its cluster fails its readiness, and holds requests until their clients leave', async () => {
     await Promise.all([1, 2, 3].map((node) => cluster.stop(node)));
     await cluster.launch(1);
     await until(() => acceptsConnections(new URL(cluster.endpoint(1)).hostname, PORTS.s3));
 
     const held = wire.send({ method: 'GET', path: '/volume/base' });
+    const impatient = cluster.wire(1, { silenceMs: 500 });
+    for (const bytes of ABANDONED_BYTES) {
+      const put = impatient.send({ method: 'PUT', path: `/volume/${bytes}`, body: Buffer.alloc(bytes) });
+      await expect(put).rejects.toThrow('silence');
+    }
     expect(await probe('/-/readyz')).toMatch(/^503/);
     expect(await probe('/minio/health/ready')).toMatch(/^503/);
     expect(await probe('/-/healthz')).toBe('200 ok');
     await Promise.all([cluster.restart(2), cluster.restart(3)]);
 
     expect((await held).status).toBe(200);
+    expect((await wire.send({ method: 'PUT', path: '/volume/later', body: LARGE })).status).toBe(200);
+    for (const bytes of ABANDONED_BYTES)
+      expect([bytes, (await wire.send({ method: 'HEAD', path: `/volume/${bytes}` })).status]).toEqual([
+        bytes,
+        404,
+      ]);
   });
 
   test('the other nodes serve what a damaged view cannot', async () => {

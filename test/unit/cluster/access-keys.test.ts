@@ -78,6 +78,14 @@ test('a new key has its own secret, which is stored encrypted in the metadata', 
   expect(keys.find(made.access_key_id, 'a session token')).toBeUndefined();
 });
 
+test('a view that is behind is not trusted with a key whose secret an import can change', async () => {
+  const stale = { get: (id) => ({ id, secret: 'old' }), current: async (id) => ({ id, secret: 'new' }) };
+  const secretOf = async (id, isBehind) => (await recordsOfView(stale, () => isBehind).find(id)).secret;
+  const { access_key_id: own } = await changes.create({ account: ACCOUNT });
+  expect(await secretOf('imported', true)).toBe('new');
+  expect([await secretOf('imported', false), await secretOf(own, true)]).toEqual(['old', 'old']);
+});
+
 test('a policy restricts a key, an expiry ends it, and both can be removed', async () => {
   const expires = new Date(clock.nowMs() + 60_000).toISOString();
   const { access_key_id: id } = await changes.create({ account: ACCOUNT, policy: READ_PHOTOS, expires });

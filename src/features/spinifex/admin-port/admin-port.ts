@@ -139,6 +139,7 @@ export class AdminPort {
 
   async #observe(path: string): Promise<readonly [status: number, reply: object]> {
     if (path === '/repair') return [200, repairReplyOf(this.#observed?.observer.repair?.())];
+    if (this.#observed?.observer.isEnding?.() === true) return [503, UNREADY];
     const readiness = (await this.#observed?.checks.result()) ?? UNREADY;
     return [readiness.status === 'ready' ? 200 : 503, readiness];
   }

@@ -32,6 +32,8 @@ export interface HostChecks {
 /** What the admin port asks of a running node. */
 export interface HostObserver {
   readonly checks: () => HostChecks;
+  /** Whether the node is about to stop or restart. */
+  readonly isEnding?: () => boolean;
   /** Undefined if the node runs no repair sweeps. */
   readonly repair?: () => RepairCounters | undefined;
 }

@@ -57,10 +57,12 @@ export async function startInstalledNode(plan: StartPlan): Promise<void> {
   await unit?.start();
   const started: Started = unit ?? (await startDetached(plan));
   const ca = [await readFile(plan.caFile)];
-  const probe = (): Promise<ProbeOutcome> =>
-    endpoint === undefined
-      ? probeOverNats(accessOfNode(plan.node), plan.id)
-      : probeEndpoint({ endpoint, path: READY_PATH, ca, names: [] });
+  const probe = async (): Promise<ProbeOutcome> => {
+    const outcome =
+      endpoint === undefined ? undefined : await probeEndpoint({ endpoint, path: READY_PATH, ca, names: [] });
+    // The operator may have configured a certificate of another CA, which hides the answer from the probe.
+    return outcome && outcome.kind !== 'unproven' ? outcome : probeOverNats(accessOfNode(plan.node), plan.id);
+  };
   const sinceMs = systemClock.monotonicMs();
   let noticedMs = sinceMs;
   const failure = async (what: string, remedy: string): Promise<CommandError> => {
@@ -87,10 +89,8 @@ export async function startInstalledNode(plan: StartPlan): Promise<void> {
   }
 }
 
-/** The operator may have configured a certificate of another CA, which hides the answer from the probe. */
 function hasStarted(outcome: ProbeOutcome): boolean {
-  if (outcome.kind !== 'answer') return outcome.kind === 'unproven';
-  return outcome.status === 200 || shortageIn(outcome) !== undefined;
+  return outcome.kind === 'answer' && (outcome.status === 200 || shortageIn(outcome) !== undefined);
 }
 
 /** A machine may join in order to replace nodes that are lost, and waiting would not bring those back. */

@@ -78,7 +78,7 @@ test.each([undefined, 'off'])(
     const port = await startProcess('127.0.0.1', '127.0.0.1', native);
 
     expect(await readinessAt('127.0.0.1', port)).toBe('this node is starting\n');
-    expect(notices()).toBe('');
+    expect(notices()).not.toContain('FDSTOREREMOVE');
   },
 );
 

@@ -114,13 +114,12 @@ describe('request slots', () => {
     expect([gone.refused, queued.admitted.length]).toEqual([['cancelled'], 1]);
   });
 
-  test('the pressure that tenants cause does not refuse the system account', async () => {
-    const node = { pressure: undefined };
-    const { admission } = setUp({ pressure: () => node.pressure });
-    for (const account of [SYSTEM_ACCOUNT, 'tenant']) (await admission.admit(account)).end();
-    node.pressure = 'memory';
+  test('pressure spares the system account for as long as it refuses tenants', async () => {
+    const { clock, admission } = setUp({ pressure: () => 'memory' });
     await expect(async () => admission.admit('tenant')).rejects.toMatchObject(OVERLOADED);
     expect(await admission.admit(SYSTEM_ACCOUNT)).toBeDefined();
+    await clock.advance(5_000);
+    await expect(async () => admission.admit(SYSTEM_ACCOUNT)).rejects.toMatchObject(OVERLOADED);
   });
 });
 
