@@ -107,9 +107,9 @@ test('SIGTERM lets running requests finish, aborts the rest after a timeout, and
 
   const askedMs = Date.now();
   node.kill('SIGTERM');
-  await until(() => Promise.resolve(output.includes('"draining"')));
-  // New connections are refused, and existing ones continue.
-  await expect(read(cluster.s3(3), 'anywhere')).rejects.toThrow();
+  await until(async () => (await cluster.probe(3, '/-/readyz')) === '');
+  // Load balancers move on, and clients without a choice are served while the others finish.
+  expect(await read(cluster.s3(3), 'anywhere')).toBe(digest(body));
   slow.finish();
   expect(await finished).toBe('stored');
   expect(await cut).toBeInstanceOf(Error);

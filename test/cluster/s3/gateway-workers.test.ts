@@ -305,7 +305,7 @@ test('a node that stops lets a running upload finish, and logs it', async () => 
   const upload = wire.send({ method: 'PUT', path: `/${Bucket}/last`, body: LARGE, halfway });
   await until(async () => (await metric('predastore_s3_in_flight')) === 1);
   const stopped = cluster.stop(1);
-  await until(async () => (await cluster.probe(1, '/-/healthz').catch(() => '')) === '');
+  await until(async () => (await cluster.probe(1, '/-/readyz').catch(() => '')) === '');
   finish();
   expect((await upload).status).toBe(200);
   await stopped;
