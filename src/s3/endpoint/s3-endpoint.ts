@@ -48,7 +48,7 @@ export class S3Endpoint {
   #isAnnounced = false;
   #release: (() => void) | undefined;
   #notReady: string | undefined;
-  /** Why the node ends, from `drain` until the next `open`. Components that start meanwhile change nothing. */
+  /** Why the node ends, from `drain` to the next `open`. Components that start meanwhile change nothing. */
   #ending: string | undefined;
   /** Whether the last probe before requests were held found the node ready and caught up. */
   #wasCaughtUp = false;
@@ -139,7 +139,10 @@ export class S3Endpoint {
     this.#workers?.releaseMemory();
   }
 
-  /** Call it when the process ends, or the node cannot start. Held requests get 503, and their clients connect again. */
+  /**
+   * Call it when the process ends, or the node cannot start. Held requests get 503, and their clients connect
+   * again.
+   */
   async close(): Promise<void> {
     const closed = Promise.all([this.#listeners.close(LAST_REPLIES_MS), this.#closeWorkers(0)]);
     this.gate.refuse();

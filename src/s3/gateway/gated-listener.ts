@@ -1,5 +1,5 @@
-// Opens a listener whose requests pass Express and the request gate. It does not load the rest of the gateway,
-// so that a node can open its ports early in its start.
+// Opens a listener whose requests pass Express and the request gate. It does not load the rest of the
+// gateway, so that a node can open its ports early in its start.
 
 import express, { type Request, type Response } from 'express';
 import type { IncomingMessage, ServerResponse } from 'node:http';

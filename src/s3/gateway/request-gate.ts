@@ -141,9 +141,9 @@ export class RequestGate {
 }
 
 /**
- * The end of the input may mean a client that still waits for its reply (connection.ts). A write that was held
- * is not given that benefit, because it could replace a later one. After a long body, the end shows only when
- * the write has read that body, which is still before its commit.
+ * The end of the input may mean a client that still waits for its reply (connection.ts). A write that was
+ * held is not given that benefit, because it could replace a later one. After a long body, the end shows only
+ * when the write has read that body, which is still before its commit.
  */
 function cancelAtEndOfInput({ socket }: IncomingMessage, response: ServerResponse): void {
   const cancel = (): void => void socket.destroy();

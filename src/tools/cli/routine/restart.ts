@@ -196,7 +196,7 @@ function obstacleOf({ nodes, health }: ClusterState, { before, storing, force }:
   return unready && `Node ${unready.id} is ${unready.condition}.`;
 }
 
-/** Which requests wait or fail while the process is down, as a clause; undefined if the others serve all of them. */
+/** Which requests wait or fail while the process is down, as a clause; undefined if the others serve all. */
 function pauseOf({ nodes: ids }: NodeProcess, { nodes, health }: ClusterState): string | undefined {
   const members = health.metadata_nodes ?? [];
   if (nodes.every(({ id }) => ids.includes(id))) return 'all requests wait';
