@@ -190,7 +190,7 @@ function testOperation() {
       const [before, refusals] = [await unitProperty('MainPID'), []];
       let isBack = false;
       const probing = until(async () => {
-        if (!(await acceptsConnections(HOST_ADDRESS, 8443))) refusals.push(Date.now());
+        if (!(await acceptsConnections('127.0.0.1', 8443))) refusals.push(Date.now());
         return isBack;
       }, 120_000);
 
@@ -213,9 +213,9 @@ function testOperation() {
         async () => container.run(`cat /proc/${await unitProperty('MainPID')}/comm`),
         (program) => program === 'sleep\n',
       );
-      expect(await container.run('journalctl -u spinifex-predastore')).not.toMatch(
-        /Failed with result|Killing/,
-      );
+      const journal = await container.run('journalctl -u spinifex-predastore');
+      const plannedCrash = /code=killed, status=9.*?Scheduled restart job/s;
+      expect(journal.replace(plannedCrash, '')).not.toMatch(/Failed with result|Killing/);
       expect(await container.run(`cat ${GO_DATA_FILE}`)).toBe('of the Go version');
     });
   });

@@ -12,7 +12,8 @@ import { EVENTS, type GuestEvent } from './events.ts';
 import { BUCKET, GuestSite, type GuestReport } from './guest-site.ts';
 import { checkPorts } from './port-checks.ts';
 
-const DISK_MIB = 6 * 1024;
+/** The chunks that the guest overwrites keep their space for ten minutes. */
+const DISK_MIB = 12 * 1024;
 
 const { values: options } = parseArgs({
   options: {
