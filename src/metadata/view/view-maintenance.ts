@@ -49,7 +49,7 @@ export class ViewMaintenance {
   async checkAtStart(): Promise<void> {
     const { view } = this.#parts;
     if (view.usedBytes > CHECKED_AT_START_BYTES) return;
-    await view.check(new AbortController().signal);
+    await this.#verify(new AbortController().signal);
     this.#checkedMs = this.#parts.clock.monotonicMs();
     this.#firstCheckMs = CHECK_INTERVAL_MS;
   }
@@ -63,8 +63,7 @@ export class ViewMaintenance {
     const { view, clock, logger } = this.#parts;
     // The view closes once `run` has ended.
     if (signal.aborted) return Promise.resolve();
-    this.#checking ??= view
-      .check(signal)
+    this.#checking ??= this.#verify(signal)
       .then(
         () => {
           this.#checkedMs = clock.monotonicMs();
@@ -78,6 +77,14 @@ export class ViewMaintenance {
         this.#checking = undefined;
       });
     return this.#checking;
+  }
+
+  /** The check visits the pages in no useful order, which takes a hard disk one seek for each. */
+  async #verify(signal: AbortSignal): Promise<void> {
+    const { view, logger } = this.#parts;
+    await warmView({ path: view.path, logger, signal });
+    signal.throwIfAborted();
+    await view.check(signal);
   }
 
   /** Runs until `signal` fires. */
@@ -137,7 +144,7 @@ interface WarmingOptions {
 }
 
 /**
- * Reads the file of the view once after startup to warm the page cache.
+ * Reads the file of the view to warm the page cache.
  *
  * A cold lookup waits for several disk reads in sequence, while reading the whole file takes seconds. The
  * file is not read if it is larger than three quarters of the free memory. Returns the bytes read. Never

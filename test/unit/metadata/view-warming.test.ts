@@ -1,11 +1,13 @@
-// After a start the view is read once, where there is memory for it.
+// After a start and before each check, the view is read in one pass, where there is memory for it.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { warmView } from '../../../src/metadata/view/view-maintenance.ts';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { systemFiles } from '../../../src/base/platform/files.ts';
+import { ViewMaintenance, warmView } from '../../../src/metadata/view/view-maintenance.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
+import { TestClock } from '../../support/test-clock.ts';
 
 const BYTES = 2_500_000;
 let folder;
@@ -30,4 +32,14 @@ test('nothing is read if it would evict the rest of the page cache', async () =>
 test('warming stops if the view is unreadable or the node closes', async () => {
   expect(await warmView({ ...options, path: `${options.path}.gone` })).toBe(0);
   expect(await warmView({ ...options, signal: AbortSignal.abort() })).toBe(0);
+});
+
+test.each(['checkAtStart', 'check'])('%s reads the file before it visits the pages', async (method) => {
+  const opened = jest.spyOn(systemFiles, 'open');
+  const opensAtCheck = [];
+  const check = async () => void opensAtCheck.push(opened.mock.calls.length);
+  const view = { path: options.path, usedBytes: BYTES, check };
+  await new ViewMaintenance({ view, clock: new TestClock(), logger: silentLogger })[method](options.signal);
+  opened.mockRestore();
+  expect(opensAtCheck).toEqual([1]);
 });
