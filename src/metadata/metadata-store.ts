@@ -22,7 +22,6 @@ export type MetadataStore = Pick<
   | 'members'
   | 'quotas'
   | 'room'
-  | 'isReplicated'
   | 'enqueueRepair'
   | 'reached'
   | 'viewedBucket'

@@ -155,10 +155,7 @@ async function openLog(
     believesLeader: servers === 1 || options.believesLeader === true,
     disclosures,
     peerProof: peers,
-    groupsCommits: () =>
-      parts.admin.lastState(METADATA_STREAM)?.replicas.configured === 1 && !parts.room.isFull,
-    groupsBulkCommits: () =>
-      (parts.admin.lastState(METADATA_STREAM)?.replicas.configured ?? 1) > 1 && !parts.room.isFull,
+    hasOneReplica: () => parts.admin.lastState(METADATA_STREAM)?.replicas.configured === 1,
   });
   return { log, disclosures, peers };
 }

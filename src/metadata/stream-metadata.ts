@@ -248,11 +248,6 @@ export class StreamMetadata {
     this.#running = this.#run({ ...tailing, tail: this.#tail, sender: this.#sender });
   }
 
-  /** Whether the stream had several replicas when it last answered. Only then do all commits share syncs. */
-  get isReplicated(): boolean {
-    return (this.#parts.admin.lastState(METADATA_STREAM)?.replicas.configured ?? 1) > 1;
-  }
-
   #recordAt(subject: string): Versioned<Buffer> | undefined | ReturnType<TableParts['read']> {
     const { feed, log } = this.#parts;
     try {

@@ -26,9 +26,10 @@ export class Attempt {
   isUnsure = false;
   #tries = 0;
 
-  constructor(options: AttemptOptions) {
+  /** `startMs` is on the monotonic clock. */
+  constructor(options: AttemptOptions, startMs = options.clock.monotonicMs()) {
     this.#options = options;
-    this.#deadlineMs = options.clock.monotonicMs() + METADATA_RETRY_TIMEOUT_MS;
+    this.#deadlineMs = startMs + METADATA_RETRY_TIMEOUT_MS;
     this.#wallDeadlineMs = options.clock.nowMs() + METADATA_RETRY_TIMEOUT_MS;
   }
 

@@ -10,7 +10,7 @@
 //     is orphaned, a blob is unused, a bucket is versioned) and acting on it. From then on every commit is
 //     either in the stream already, or refused, or was checked against a view that contains the fact.
 //
-// A guard serves one commit or one group (shared-guard.ts) at a time, because the stream refuses concurrent
+// A guard serves one commit or one group (commit-group.ts) at a time, because the stream refuses concurrent
 // appends that name the same subject in their expectation. Writing a guard costs as much as a commit, so
 // guards are reused, and a write of shards starts a missing one early (`prepare`).
 //

@@ -1,6 +1,7 @@
 // Commits records to the metadata stream, determines the outcome of each commit, and provides read barriers.
 //
-// Every operation is retried until the stream answers or its deadline passes (attempt.ts).
+// Every operation is retried until the stream answers or its deadline passes (attempt.ts). Each try of a
+// commit passes one queue (commit-queue.ts). The time in it counts only while the stream stores no commit.
 //
 // Invariants:
 //   1. All tries of a commit carry the same message id, so the stream stores the commit once. No try is sent
@@ -20,10 +21,11 @@ import { setMaxListeners } from 'node:events';
 import type {
   AppendOutcome,
   LastMessage,
+  OutgoingBatch,
   OutgoingMessage,
   StreamClient,
 } from '../../net/bus/jetstream/stream-client.ts';
-import { assert } from '../../base/core/assert.ts';
+import { assert, present } from '../../base/core/assert.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId, WriteId } from '../../base/core/ids.ts';
 import { METADATA_HISTORY } from '../../base/core/limits.ts';
@@ -41,9 +43,9 @@ import {
 } from '../records/commits.ts';
 import type { Disclosures } from './disclosures.ts';
 import type { PeerProof } from './peer-proof.ts';
-import { GroupCommit, type BatchSender } from './group-commit.ts';
+import { GroupSender } from './commit-group.ts';
+import { CommitQueue } from './commit-queue.ts';
 import { guardMessage, Guards, type Guard } from './guards.ts';
-import { SharedGuard } from './shared-guard.ts';
 import { newSequenceOf, SharedBarriers } from './shared-barriers.ts';
 import type { MetadataCapacity } from './metadata-capacity.ts';
 import { StreamExtent, type ExtentOptions } from './stream-extent.ts';
@@ -52,33 +54,32 @@ import { barrierSubject, isRetainedSubject, orphanMarkSubject, parseSubject } fr
 import type { CommitWatch, ViewFeed } from './view-feed.ts';
 
 const NO_PAYLOAD = new Uint8Array(0);
-/** The first refusal usually comes from a revoked guard, so the second try may share one again. */
-const SHARED_TRIES_MAX = 2;
+/** A refusal usually comes from a revoked guard or another commit, so the next try may join a group again. */
+const GROUP_REFUSALS_MAX = 4;
 const EVERY_WRITE_MARK = orphanMarkSubject(EVERY_PENDING_WRITE);
 const NOTHING = (): undefined => undefined;
 const CONFLICT = { kind: 'conflict' } as const;
+const EXPIRED = { kind: 'unanswered', reason: 'the deadline passed in the queue' } as const;
 
 export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'>, Runtime {
   readonly client: StreamClient;
   readonly self: NodeId;
   readonly trust: Pick<StreamTrust, 'applied' | 'check' | 'pictures' | 'throwIfFenced'>;
-  readonly room: Pick<MetadataCapacity, 'refuses' | 'require' | 'refused'>;
+  readonly room: Pick<MetadataCapacity, 'isFull' | 'refuses' | 'require' | 'refused'>;
   /** Absent while the stream is being created, when it has no other writer. */
   readonly feed?: Pick<ViewFeed, 'position' | 'reach' | 'recordAt' | 'tombstoneAt' | 'truncatedTo' | 'watch'>;
   readonly disclosures?: Disclosures;
   readonly peerProof?: Pick<PeerProof, 'ask'>;
-  /** Whether concurrent batches should be merged now (group-commit.ts). */
-  readonly groupsCommits?: () => boolean;
-  /** Whether bulk commits should share a batch and its guard now (shared-guard.ts). */
-  readonly groupsBulkCommits?: () => boolean;
+  /** Whether the stream has one replica, whose server syncs each request in turn. */
+  readonly hasOneReplica?: () => boolean;
 }
 
 export class MetadataLog {
   readonly #options: LogOptions;
   readonly #extent: StreamExtent;
   readonly #guards: Guards;
-  readonly #groups: GroupCommit;
-  readonly #bulkGroups: GroupCommit;
+  readonly #groups: GroupSender;
+  readonly #queue: CommitQueue<Pending, TryOutcome>;
   readonly #answers = new SharedBarriers();
   readonly #retries: CounterMetric;
   readonly #closing = new AbortController();
@@ -88,6 +89,7 @@ export class MetadataLog {
   readonly #instance: string;
   #commits = 0;
   #committedTo = 0;
+  #committedMs = -Infinity;
   #failedCommits = 0;
   #enforcedTo = 0;
 
@@ -102,9 +104,14 @@ export class MetadataLog {
       mark: () => this.mark(),
     });
     this.#guards = new Guards(options, () => this.#begin('barrier'), this.#answers);
-    this.#groups = new GroupCommit(options.client);
-    const sharedGuard = new SharedGuard(options, this.#guards, () => this.#begin('commit'));
-    this.#bulkGroups = new GroupCommit(sharedGuard, { sharesGuard: true });
+    this.#groups = new GroupSender(options, this.#guards, () => this.#begin('commit'));
+    this.#queue = new CommitQueue({
+      sendAlone: (pending) => this.#tryAlone(pending),
+      sendGroup: (group) => this.#tryTogether(group),
+      mayJoinGroup: (pending) => this.#mayJoinGroup(pending),
+      isBatch: ({ places }) => needBatch(places),
+      hasOneReplica: () => options.hasOneReplica?.() === true,
+    });
     this.#retries = options.metrics.counter(
       'predastore_metadata_retries_total',
       'Metadata requests sent again because they were not answered',
@@ -164,7 +171,9 @@ export class MetadataLog {
           return passing?.then(() => undefined);
         }),
       isSoleWriter: () => this.#answers.isSoleWriter(this.#options.feed?.position ?? 0),
-      probableEnd: () => this.#answers.probableEnd(ticket, this.#options.feed?.position ?? 0),
+      // A commit that is on its way would move the end.
+      probableEnd: () =>
+        this.#queue.isIdle ? this.#answers.probableEnd(ticket, this.#options.feed?.position ?? 0) : undefined,
     };
   }
 
@@ -202,7 +211,7 @@ export class MetadataLog {
    * revision of the first.
    */
   async commitAll(commits: readonly Commit[]): Promise<CommitOutcome> {
-    const { room, feed, disclosures } = this.#options;
+    const { room, feed, disclosures, clock } = this.#options;
     requireRoom(room, commits);
     this.#commits += 1;
     const messageId = `${this.#instance}.${this.#commits.toString(36)}`;
@@ -212,8 +221,10 @@ export class MetadataLog {
       places: commits.map((commit) => this.#firstPlace(commit)),
       messageId,
       watch,
-      attempt: this.#begin('commit'),
+      calledMs: clock.monotonicMs(),
+      attempt: undefined,
       tries: 0,
+      groupsLeft: groupsAllowed(commits),
       guard: undefined,
       sharesGuard: false,
     };
@@ -237,12 +248,12 @@ export class MetadataLog {
   }
 
   async #tryUntilKnown(pending: Pending): Promise<CommitOutcome> {
-    const { attempt } = pending;
     for (let isFirst = true; ; isFirst = false) {
-      this.#refuse();
-      const outcome = await this.#try(pending);
+      const outcome = await this.#queue.send(pending, !isFirst);
       if (outcome.kind === 'committed') return outcome;
+      if (outcome.kind !== 'unanswered') pending.groupsLeft -= 1;
       const { guard, places } = pending;
+      const attempt = this.#attemptOf(pending);
       const mayBeStored = outcome.kind === 'unanswered' && wasGuarded(pending);
       if (outcome.kind !== 'conflict') {
         await attempt.commitAgain(outcome, places);
@@ -258,22 +269,45 @@ export class MetadataLog {
     }
   }
 
-  async #try(pending: Pending): Promise<TryOutcome> {
-    const { feed } = this.#options;
-    const { places, attempt } = pending;
-    pending.sharesGuard = this.#mayShareGuard(pending);
-    if (pending.sharesGuard) return this.#send(pending, places.map(messageFor));
+  #attemptOf(pending: Pending): Attempt {
+    return (pending.attempt ??= this.#begin('commit', Math.max(pending.calledMs, this.#committedMs)));
+  }
+
+  async #tryAlone(pending: Pending): Promise<TryOutcome> {
+    const { feed, room } = this.#options;
+    const { places } = pending;
+    this.#refuse();
+    // The stream may have filled up while the commit waited.
+    if (pending.tries === 0) requireRoom(room, places);
+    const attempt = this.#attemptOf(pending);
+    pending.sharesGuard = false;
+    pending.groupsLeft = 0;
+    if (attempt.timeoutMs() <= 0) return EXPIRED;
     if (feed !== undefined && needGuard(places)) pending.guard ??= this.#guards.take();
     const { guard } = pending;
     if (guard === undefined) return this.#send(pending, places.map(messageFor));
     return (await this.#guards.ensureWritten(guard, attempt)) ?? this.#sendGuarded(pending, guard);
   }
 
-  /** A commit that needs no guard gained nothing from a group when that was measured. */
-  #mayShareGuard({ places, tries, guard }: Pending): boolean {
-    if (tries >= SHARED_TRIES_MAX || guard !== undefined) return false;
-    const isBulk = places.some((place) => place.isBulk === true);
-    return isBulk && needGuard(places) && this.#options.groupsBulkCommits?.() === true;
+  /** Once the reserve is in use, each commit checks the capacity by itself. */
+  #mayJoinGroup({ groupsLeft }: Pending): boolean {
+    const { feed, room } = this.#options;
+    return groupsLeft > 0 && feed !== undefined && !room.isFull;
+  }
+
+  async #tryTogether(group: readonly Pending[]): Promise<readonly TryOutcome[]> {
+    this.#refuse();
+    const members = group.map((pending) => {
+      pending.sharesGuard = true;
+      const isOutdated = (): boolean => !this.#areAsExpected(pending.places);
+      return { ...this.#batchOf(pending, pending.places.map(messageFor)), isOutdated };
+    });
+    const sending = this.#groups.send(members);
+    this.#answers.offer(sending, (outcomes) => outcomes.map(newSequenceOf).findLast(Boolean));
+    return (await sending).map((outcome, at) => {
+      if (outcome.kind !== 'stored') return outcome;
+      return this.#noteStored(outcome.sequence, present(members[at], 'a member').messages.length);
+    });
   }
 
   async #sendGuarded(pending: Pending, guard: Guard): Promise<TryOutcome> {
@@ -298,56 +332,49 @@ export class MetadataLog {
   /** `committed` has the revision of the first message. */
   async #send(pending: Pending, messages: readonly OutgoingMessage[]): Promise<TryOutcome> {
     const { client, trust } = this.#options;
-    const { messageId, attempt } = pending;
     const [first] = messages;
     assert(first !== undefined, 'a commit has a record');
     assert(
       messages.length === 1 || pending.places.every(({ asOf }) => asOf === undefined),
       'a batch expects nothing of the whole stream',
     );
-    pending.tries += 1;
-    const appliedBefore = trust.applied;
-    // Nodes of earlier releases delete shards without revoking guards, so a commit is not sent after a long
-    // pause.
-    const isExpired = (): boolean => attempt.timeoutMs() <= 0;
-    const isOutdated = (): boolean => !this.#areAsExpected(pending.places);
+    const batch = this.#batchOf(pending, messages);
+    const [appliedBefore, timeoutMs] = [trust.applied, this.#attemptOf(pending).timeoutMs()];
     const sending =
-      messages.length === 1 && !pending.sharesGuard
-        ? client.append({ messageId, isExpired, ...first }, attempt.timeoutMs())
-        : this.#senderOfBatch(pending).appendBatch(
-            {
-              messages,
-              messageId,
-              isExpired,
-              isOutdated,
-              batchId: `${messageId}.${pending.tries.toString(36)}`,
-            },
-            attempt.timeoutMs(),
-          );
+      messages.length === 1
+        ? client.append({ messageId: batch.messageId, isExpired: batch.isExpired, ...first }, timeoutMs)
+        : client.appendBatch(batch, timeoutMs);
     this.#answers.offer(sending, newSequenceOf);
     const outcome = await sending;
     if (outcome.kind !== 'stored') return outcome;
     if (!outcome.duplicate) await trust.check(outcome.sequence, appliedBefore);
-    this.#answers.stored(outcome.sequence, messages.length);
-    this.#committedTo = Math.max(this.#committedTo, outcome.sequence + messages.length - 1);
-    return { kind: 'committed', revision: outcome.sequence };
+    return this.#noteStored(outcome.sequence, messages.length);
   }
 
-  /**
-   * With its own guard, only the first try joins a group, so other commits can make it fail only once. A
-   * commit without any guard was not checked against the view, and is more likely to be refused.
-   */
-  #senderOfBatch({ tries, guard, sharesGuard }: Pending): BatchSender {
-    const { client, groupsCommits } = this.#options;
-    if (sharesGuard) return this.#bulkGroups;
-    return tries === 1 && guard !== undefined && groupsCommits?.() === true ? this.#groups : client;
+  /** Counts a try. */
+  #batchOf(pending: Pending, messages: readonly OutgoingMessage[]): Required<OutgoingBatch> {
+    const { messageId } = pending;
+    const attempt = this.#attemptOf(pending);
+    pending.tries += 1;
+    // Nodes of earlier releases delete shards without revoking guards, so a commit is not sent after a long
+    // pause.
+    const isExpired = (): boolean => attempt.timeoutMs() <= 0;
+    return { messages, messageId, isExpired, batchId: `${messageId}.${pending.tries.toString(36)}` };
+  }
+
+  #noteStored(sequence: number, messages: number): CommitOutcome {
+    this.#answers.stored(sequence, messages);
+    this.#committedMs = this.#options.clock.monotonicMs();
+    this.#committedTo = Math.max(this.#committedTo, sequence + messages - 1);
+    return { kind: 'committed', revision: sequence };
   }
 
   /**
    * Interprets a refusal. Returns the outcome, or the expectations for the next try if there is no conflict.
    */
   async #judge(pending: Pending): Promise<CommitOutcome | readonly Place[]> {
-    const { places, watch, attempt, guard, sharesGuard } = pending;
+    const { places, watch, guard, sharesGuard } = pending;
+    const attempt = this.#attemptOf(pending);
     if (watch === undefined) return CONFLICT;
     const gapsBefore = watch.gaps;
     const [extent, ...next] = await Promise.all([
@@ -519,10 +546,13 @@ export class MetadataLog {
     this.#options.trust.throwIfFenced();
   }
 
-  #begin(operation: string): Attempt {
+  #begin(operation: string, startMs?: number): Attempt {
     const { room, clock, random, logger } = this.#options;
     const retry = (): void => this.#retries.add(1, { operation });
-    return new Attempt({ room, clock, random, logger, operation, retry, closing: this.#closing.signal });
+    return new Attempt(
+      { room, clock, random, logger, operation, retry, closing: this.#closing.signal },
+      startMs,
+    );
   }
 }
 
@@ -539,8 +569,12 @@ interface Pending {
   places: readonly Place[];
   readonly messageId: string;
   readonly watch: CommitWatch | undefined;
-  readonly attempt: Attempt;
+  readonly calledMs: number;
+  /** Undefined until its first try leaves the queue. */
+  attempt: Attempt | undefined;
   tries: number;
+  /** How often the stream may still refuse it in a group. Zero once it has gone alone. */
+  groupsLeft: number;
   guard: Guard | undefined;
   /** Whether the latest try has used the guard of a group. */
   sharesGuard: boolean;
@@ -580,6 +614,17 @@ function needGuard(places: readonly Place[]): boolean {
   return (
     overNothing.length === places.length || overNothing.some(({ expected }) => typeof expected === 'object')
   );
+}
+
+/** A message has one expectation, so a guard and an expectation of its own take two. */
+function needBatch(places: readonly Place[]): boolean {
+  return places.length > 1 || (places[0]?.over !== undefined && needGuard(places));
+}
+
+/** A pair goes alone because its guard announces it, and `asOf` because it names the preceding message. */
+function groupsAllowed(commits: readonly Commit[]): number {
+  const goesAlone = commits.some(({ beginsPair, asOf }) => beginsPair !== undefined || asOf !== undefined);
+  return goesAlone ? 0 : GROUP_REFUSALS_MAX;
 }
 
 function messageFor({ subject, record, note, wasAbsent, beginsPair, over, asOf }: Place): OutgoingMessage {

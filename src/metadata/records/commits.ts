@@ -82,14 +82,9 @@ export interface Commit {
    * `any`.
    */
   readonly asOf?: number | undefined;
-  /**
-   * The commit is one of many, so it may share a batch and a guard with others (log/group-commit.ts). It
-   * must have neither `beginsPair` nor `asOf`.
-   */
-  readonly isBulk?: boolean | undefined;
 }
 
 /** An expectation together with a condition. */
-export type Conditional = Pick<Commit, 'expected' | 'asOf' | 'isBulk'> & {
+export type Conditional = Pick<Commit, 'expected' | 'asOf'> & {
   readonly condition: ViewCondition | undefined;
 };

@@ -42,7 +42,6 @@ export interface HeadChange {
   /** The event note for the new head, or for its removal. */
   readonly note?: EventNote;
   readonly condition?: ViewCondition | undefined;
-  readonly isBulk?: boolean;
   /**
    * A version that leaves the archive: it is promoted to current, or it is the `null` version and is
    * replaced.
@@ -148,10 +147,10 @@ export function objectTable(parts: TableParts, renames: RecentRenames) {
       expectation: Expectation | Conditional,
       note?: EventNote,
     ): Promise<CommitOutcome> => {
-      const { expected, condition, isBulk } = conditionalOf(expectation);
+      const { expected, condition } = conditionalOf(expectation);
       assert(expected !== 'absent', 'what is absent cannot be removed');
       const subject = subjectOf(address);
-      return log.commit({ subject, record: undefined, expected, note, condition, isBulk });
+      return log.commit({ subject, record: undefined, expected, note, condition });
     },
 
     list: async (query: ListQuery): Promise<ListPage> => {
@@ -189,11 +188,11 @@ async function changeHead(
   address: ObjectAddress,
   change: HeadChange,
 ): Promise<CommitOutcome> {
-  const { head, expected, archived, dropped, note, condition, isBulk } = change;
+  const { head, expected, archived, dropped, note, condition } = change;
   const { bucketId, key } = address;
   const record = head && encodeObject(head);
   const wasAbsent = change.wasAbsent === true && (head === undefined || head.deleteMarker === true);
-  const current = { subject: subjectOf(address), record, expected, note, wasAbsent, condition, isBulk };
+  const current = { subject: subjectOf(address), record, expected, note, wasAbsent, condition };
   const commits: Commit[] = [current];
   if (archived !== undefined) {
     refuseUnlistable(bucketId, key);

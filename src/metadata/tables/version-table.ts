@@ -74,7 +74,7 @@ export function versionTable({ log, view, read, catchUp }: TableParts) {
     /** Deletes a version permanently. `note` is given if no client requested the deletion. */
     remove: (
       address: VersionAddress,
-      { revision, isBulk }: Revision & { readonly isBulk?: boolean },
+      { revision }: Revision,
       note: EventNote = { kind: 'removed', version: address.version },
       condition?: ViewCondition,
     ): Promise<CommitOutcome> =>
@@ -84,7 +84,6 @@ export function versionTable({ log, view, read, catchUp }: TableParts) {
         expected: { revision },
         note,
         condition,
-        isBulk,
       }),
 
     list: async (query: VersionQuery): Promise<VersionPage> => {

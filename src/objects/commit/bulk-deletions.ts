@@ -1,7 +1,6 @@
 // Limits how many deletions of DeleteObjects requests and lifecycle rules a node runs at once.
 //
-// Concurrent deletions share read barriers and, on a replicated stream, one atomic batch (group-commit.ts).
-// A stream with one replica syncs each plain deletion, so many would only queue ahead of other commits.
+// Concurrent deletions share read barriers and one atomic batch (metadata/log/commit-queue.ts).
 //
 // Other requests wait behind the running deletions, so the limit stays at its minimum while clients send
 // small requests. Only those that begin during deletions count, so that a caller that first writes and then
@@ -29,18 +28,16 @@ import type { BulkOperation, RemoveOutcome, RemoveRequest } from '../object-stor
 
 /** A limit can double before it meets a slow deletion. That is still half of a commit's timeout. */
 const SLOW_MS = 500;
-const DELETIONS_MIN = 4;
 /** An earlier report of another node could show only requests from before the deletions. */
 const ASK_PEERS_AFTER_MS = 100;
 /** Deletions count as running across such a gap, because a whole group can end before the next begins. */
 const GAP_MS_MAX = 100;
 
-type Parts = Pick<ObjectContext, 'metadata' | 'clock' | 'scheduler'>;
+type Parts = Pick<ObjectContext, 'clock' | 'scheduler'>;
 
 export class BulkDeletions {
   readonly #parts: Parts;
-  readonly #many: AdaptiveLimit;
-  readonly #few: AdaptiveLimit;
+  readonly #limit: AdaptiveLimit;
   readonly #targets = new KeyLocks();
   readonly #operations = new KeyLocks();
   readonly #accounts = new KeyLocks();
@@ -54,8 +51,7 @@ export class BulkDeletions {
   constructor(parts: Parts) {
     const { clock } = parts;
     this.#parts = parts;
-    this.#many = new AdaptiveLimit(clock, CONCURRENT_DELETIONS_MAX, BULK_DELETIONS_MAX, SLOW_MS);
-    this.#few = new AdaptiveLimit(clock, DELETIONS_MIN, CONCURRENT_DELETIONS_MAX, SLOW_MS);
+    this.#limit = new AdaptiveLimit(clock, CONCURRENT_DELETIONS_MAX, BULK_DELETIONS_MAX, SLOW_MS);
   }
 
   /** A request without `bulk` runs at once. */
@@ -120,11 +116,5 @@ export class BulkDeletions {
       signal?.throwIfAborted();
       return this.#accounts.run([account], () => this.#limit.acquire());
     });
-  }
-
-  /** Commits in flight have passed the capacity check, so few may run once the reserve is in use. */
-  get #limit(): AdaptiveLimit {
-    const { metadata } = this.#parts;
-    return metadata.isReplicated && !metadata.room.isFull ? this.#many : this.#few;
   }
 }

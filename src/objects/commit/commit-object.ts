@@ -27,7 +27,7 @@ import { versionName } from '../../metadata/subjects.ts';
 import { REVISED, type EventNote } from '../../metadata/records/event-note.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { ObjectContext } from '../object-context.ts';
-import type { BulkOperation, Conditions, ObjectLocator } from '../object-store.ts';
+import type { Conditions, ObjectLocator } from '../object-store.ts';
 import { compareVersionIds, NULL_VERSION } from '../../base/core/ids.ts';
 import { withVersionId } from './null-version-id.ts';
 
@@ -38,8 +38,6 @@ export interface CommitTarget extends QuotaTarget, Requested {
   readonly note?: EventNote | undefined;
   /** Default: `floor`. */
   readonly shardsNeeded?: ShardsNeeded;
-  /** Set for a delete marker that is one of many. */
-  readonly bulk?: BulkOperation;
 }
 
 export interface CommitBasis {
@@ -165,7 +163,6 @@ async function commitVersion(
   const note = withCaller(context, target, target.note);
   const outcome = await metadata.objects.change(address, {
     condition,
-    isBulk: target.bulk !== undefined,
     wasAbsent: current === undefined || !isLive(current.record),
     ...(note && { note }),
     ...change,

@@ -58,7 +58,7 @@ async function removeOnly(context: ObjectContext, request: RemoveRequest): Promi
   const outcome = await metadata.objects.remove(
     address,
     request.requestId,
-    { expected, condition, isBulk: request.bulk !== undefined },
+    { expected, condition },
     withCaller(context, request, noteOf(request)),
   );
   return { kind: outcome.kind === 'committed' ? 'removed' : 'raced' };

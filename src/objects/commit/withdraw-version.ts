@@ -25,11 +25,10 @@ export async function withdrawVersion(
   const cause: EventNote = { kind: expiry === undefined ? 'removed' : 'expired', version };
   const note = (request && withCaller(context, request, cause)) ?? cause;
   const condition = expiry?.isInForce;
-  const isBulk = request?.bulk !== undefined;
-  if (!isCurrent) return versions.remove({ ...address, version }, { revision, isBulk }, note, condition);
+  if (!isCurrent) return versions.remove({ ...address, version }, { revision }, note, condition);
   const next = await versions.newest(address.bucketId, address.key);
   const wasAbsent = record.deleteMarker === true;
-  if (next === undefined) return objects.change(address, { expected, note, wasAbsent, condition, isBulk });
+  if (next === undefined) return objects.change(address, { expected, note, wasAbsent, condition });
   if (expiry?.isLone === true) return { kind: 'conflict' };
   if (versionName(next.record) === version) {
     await repairPartialBatch(context, address, { record, revision });
@@ -43,7 +42,6 @@ export async function withdrawVersion(
     note,
     wasAbsent,
     condition,
-    isBulk,
   });
 }
 

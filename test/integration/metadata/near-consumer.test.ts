@@ -28,7 +28,6 @@ test('every view ends up consuming from the NATS server of its own node, and mis
       return (isNear = found.sort().join() === wanted.join());
     };
     await Promise.all([write(), until(look)]);
-    await until(async () => nodes.every(({ plane }) => plane.isReplicated));
     for (const { plane } of nodes)
       expect(await keysOf(plane, 'near', { limit: 100_000 })).toHaveLength(written);
   } finally {

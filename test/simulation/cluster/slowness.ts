@@ -48,6 +48,10 @@ export const SLOWNESS: Readonly<Record<string, Action>> = {
     if ((await operator.verdict())?.state !== 'healthy')
       throw new Violation('the cluster is not healthy, although its disks are equally slow');
   }),
+  'many clients write to one slow disk': underLoad(
+    { fits: (shape) => shape === SHAPES['one-disk'] },
+    writeFromMany,
+  ),
   'shards are slow beside a failed disk': underLoad(
     { fits: (shape) => shape === SHAPES['four-disks'], code: '2+1' },
     readBesideFailedDisk,
@@ -151,6 +155,19 @@ async function readEverywhere(context: Context, sound: readonly Host[], size: nu
       throw new Violation(`${host.name} is not ready, although no node is faster`);
   });
   await Promise.all([read(NATS), ...throughNodes]);
+}
+
+/** One sync for each of these writes would take longer than the deadline of a commit. */
+async function writeFromMany(context: Context): Promise<void> {
+  const { site, host, chance } = context;
+  const [extraMs, writers] = chance.pick([
+    [50, 96],
+    [100, 64],
+  ] as const);
+  host.machine.files.extraMs.sync = extraMs;
+  site.note(`syncs take ${extraMs} ms longer, and ${writers} clients write`);
+  const sizes = await putAll(context, addressOf(host), writers, SMALL_BYTES);
+  await getAll(context, addressOf(host), sizes.slice(-8));
 }
 
 /** The only spare of a slow shard is on the failed disk. */

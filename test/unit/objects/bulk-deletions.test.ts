@@ -18,13 +18,12 @@ const keysOf = (prefix, length) => Array.from({ length }, (_, at) => `${prefix}$
 const sizesOf = (rounds) => rounds.map(({ length }) => length);
 
 /** A node on which every key exists unless it begins with `absent`. Lookups wait for the next round. */
-async function startNode({ isReplicated = true, isFull = false } = {}) {
+async function startNode() {
   const clock = new TestClock();
   const stores = new ObjectBench(clock);
   const service = await benchOn(stores);
   const found = { record: someObject(), revision: 1 };
   const waiting = [];
-  Object.assign(stores.metadata, { isReplicated, room: { isFull } });
   Object.assign(stores.metadata.objects, {
     get: ({ key }) => new Promise((resolve) => waiting.push({ key, resolve })),
     remove: async () => ({ kind: 'committed', revision: 2 }),
@@ -84,15 +83,12 @@ test('1,000 keys take ten rounds', async () => {
 });
 
 test.each([
-  ['several replicas', 128, {}],
-  ['one replica', 16, { isReplicated: false }],
-  ['full metadata', 16, { isFull: true }],
+  ['fast disks', 128, {}],
   ['slow disks', 32, { eachMs: 20 }],
-  ['one replica on a slow disk', 4, { isReplicated: false, eachMs: 200 }],
   ['keys that need no commit', 16, { prefix: 'absent' }],
 ])('with %s, all requests together run %i deletions at once', async (_, most, state) => {
   const { prefix = 'k', eachMs = 0 } = state;
-  const node = await startNode(state);
+  const node = await startNode();
   const requests = ['a', 'b', 'c'].map((name) => node.deleteKeys(keysOf(prefix + name, 150)));
   expect(Math.max(...sizesOf(await node.rounds((count) => count * eachMs)))).toBe(most);
   for (const { result } of await Promise.all(requests)) expect(result.Deleted).toHaveLength(150);
@@ -110,11 +106,10 @@ test('a repeated key takes one slot, and the versions of one key take 16', async
 });
 
 test.each([
-  ['this node', 16, 128, {}],
-  ['another node', 16, 128, {}],
-  ['this node', 4, 16, { isReplicated: false }],
-])('beside small requests on %s, %i deletions run instead of %i', async (where, few, many, state) => {
-  const node = await startNode(state);
+  ['this node', 16, 128],
+  ['another node', 16, 128],
+])('beside small requests on %s, %i deletions run instead of %i', async (where, few, many) => {
+  const node = await startNode();
   const sizesWith = async (request) => {
     const deleting = node.deleteKeys(keysOf('k', 5 * many));
     const rounds = await node.rounds(() => {

@@ -23,6 +23,8 @@ const REGRESSIONS = {
     // Deleting makes room in spite of these two faults.
     'another program takes the remaining space',
     'the power is cut while space is freed',
+    // Commits share their syncs, and none times out.
+    'many clients write to one slow disk',
   ],
   // Unequal disks refuse a write without parity, and deleting makes room.
   'two-disks': ['a tenth of the objects is deleted'],

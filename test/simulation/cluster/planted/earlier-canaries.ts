@@ -196,7 +196,7 @@ const METADATA: Bugs = {
   'refusal-trusted': [[METADATA_LOG, 'const [first] = own;', 'const first = undefined;']],
   // A commit that is sent again has another message id.
   'retry-with-new-id': [
-    [METADATA_LOG, 'append({ messageId,', "append({ messageId: messageId + '.' + pending.tries,"],
+    [METADATA_LOG, 'append({ messageId: batch.messageId,', 'append({ messageId: batch.batchId,'],
   ],
   // A read does not query the end of the stream.
   'stream-end-not-queried': [[METADATA_LOG, 'this.#extent.ask()', 'Promise.resolve(0)']],

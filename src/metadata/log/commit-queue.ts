@@ -1,0 +1,147 @@
+// Decides when each try of a commit is sent, and whether it goes alone or in a group (commit-group.ts).
+//
+// The server of a stream with one replica stores one request at a time, and syncs each. Without a bound, its
+// queue grows beyond the timeout of a request, and the retries then add to that queue. So a few single tries
+// and one group are in flight at most. The other tries wait here, and go out as the next group. Each belongs
+// to a request or a task, so admission control bounds their number.
+//
+// Invariants:
+//   1. A try that finds the queue idle is sent at once.
+//   2. Groups and single tries do not take each other's room, so neither kind starves the other.
+//   3. Retries leave first, because their deadlines are running. They form groups of their own, so that a new
+//      commit which the stream refuses cannot defeat them again.
+
+import { present } from '../../base/core/assert.ts';
+
+/** The syncs that single tries may have in flight. With a group, they take 1.4 s if each takes 100 ms. */
+const SINGLE_SYNCS_MAX = 8;
+/** A replicated stream shares its syncs, so there a group only saves CPU time, and adds a round trip. */
+const REPLICATED_SINGLES_MAX = 32;
+/** A server with one replica stages a batch in a new file store, so a batch of any size takes this many. */
+const BATCH_SYNCS = 6;
+/** By default, a server refuses a batch of more than 1,000 messages. */
+const GROUP_MESSAGES_MAX = 500;
+const GROUP_BYTES_MAX = 1024 * 1024;
+
+interface QueuedTry {
+  readonly places: readonly { readonly subject: string; readonly record: Uint8Array | undefined }[];
+}
+
+interface QueueParts<Try extends QueuedTry, Outcome> {
+  readonly sendAlone: (one: Try) => Promise<Outcome>;
+  /** Resolves with the outcome of each. */
+  readonly sendGroup: (group: readonly Try[]) => Promise<readonly Outcome[]>;
+  readonly mayJoinGroup: (one: Try) => boolean;
+  /** Whether the try is an atomic batch even when it goes alone. */
+  readonly isBatch: (one: Try) => boolean;
+  readonly hasOneReplica: () => boolean;
+}
+
+/** The tries in the order of their arrival, each with the function that settles it. */
+type Waiting<Try, Outcome> = Map<Try, (outcome: Promise<Outcome>) => void>;
+
+export class CommitQueue<Try extends QueuedTry, Outcome> {
+  readonly #parts: QueueParts<Try, Outcome>;
+  readonly #retries: Waiting<Try, Outcome> = new Map();
+  readonly #firstTries: Waiting<Try, Outcome> = new Map();
+  readonly #singles = new Set<Try>();
+  #singleSyncs = 0;
+  #group: readonly Try[] | undefined;
+
+  constructor(parts: QueueParts<Try, Outcome>) {
+    this.#parts = parts;
+  }
+
+  /** Tries wait only while others are in flight. */
+  get isIdle(): boolean {
+    return this.#singles.size === 0 && this.#group === undefined;
+  }
+
+  send(one: Try, isRetry: boolean): Promise<Outcome> {
+    const isNext = this.#group === undefined && this.#retries.size + this.#firstTries.size === 0;
+    if (isNext && this.#fits(one)) return this.#sendAlone(one);
+    return new Promise((resolve) => (isRetry ? this.#retries : this.#firstTries).set(one, resolve));
+  }
+
+  #syncsOf(one: Try): number {
+    return this.#parts.hasOneReplica() && this.#parts.isBatch(one) ? BATCH_SYNCS : 1;
+  }
+
+  #fits(one: Try): boolean {
+    const syncsMax = this.#parts.hasOneReplica() ? SINGLE_SYNCS_MAX : REPLICATED_SINGLES_MAX;
+    return this.#singleSyncs + this.#syncsOf(one) <= syncsMax;
+  }
+
+  async #sendAlone(one: Try): Promise<Outcome> {
+    const syncs = this.#syncsOf(one);
+    this.#singles.add(one);
+    this.#singleSyncs += syncs;
+    try {
+      return await this.#parts.sendAlone(one);
+    } finally {
+      this.#singles.delete(one);
+      this.#singleSyncs -= syncs;
+      this.#sendWaiting();
+    }
+  }
+
+  async #sendGroup(group: readonly Try[]): Promise<readonly Outcome[]> {
+    this.#group = group;
+    try {
+      return await this.#parts.sendGroup(group);
+    } finally {
+      this.#group = undefined;
+      this.#sendWaiting();
+    }
+  }
+
+  #sendWaiting(): void {
+    const lists = [this.#retries, this.#firstTries];
+    for (const waiting of lists) if (this.#group === undefined && waiting.size > 1) this.#startGroup(waiting);
+    for (const waiting of lists) {
+      const waitsForGroup = waiting === this.#firstTries && this.#group !== undefined;
+      const isMember = waitsForGroup ? this.#memberTest() : undefined;
+      for (const [one, resolve] of waiting) {
+        if (isMember?.(one) === true) continue;
+        if (!this.#fits(one)) return;
+        waiting.delete(one);
+        resolve(this.#sendAlone(one));
+      }
+    }
+  }
+
+  /** Does nothing if the tries fit into one round of single ones, which a fast disk stores sooner. */
+  #startGroup(waiting: Waiting<Try, Outcome>): void {
+    const isMember = this.#memberTest();
+    const group: Try[] = [];
+    let [messages, bytes, syncs] = [0, 0, 0];
+    for (const one of waiting.keys()) {
+      if (!isMember(one)) continue;
+      group.push(one);
+      syncs += this.#syncsOf(one);
+      messages += one.places.length;
+      for (const { record } of one.places) bytes += record?.length ?? 0;
+      if (messages >= GROUP_MESSAGES_MAX || bytes >= GROUP_BYTES_MAX) break;
+    }
+    if (syncs <= SINGLE_SYNCS_MAX) return;
+    const sending = this.#sendGroup(group);
+    for (const [at, one] of group.entries()) {
+      waiting.get(one)?.(sending.then((outcomes) => present(outcomes[at], 'the outcome of a try')));
+      waiting.delete(one);
+    }
+  }
+
+  /**
+   * Returns a test for waiting tries in their order. It rejects one whose subject an earlier try writes. The
+   * stream would refuse its expectation, or drop messages of that subject before any view has received them.
+   */
+  #memberTest(): (one: Try) => boolean {
+    const inFlight = [...this.#singles, ...(this.#group ?? [])];
+    const written = new Set(inFlight.flatMap(({ places }) => places.map(({ subject }) => subject)));
+    return (one) => {
+      if (one.places.some(({ subject }) => written.has(subject))) return false;
+      for (const { subject } of one.places) written.add(subject);
+      return this.#parts.mayJoinGroup(one);
+    };
+  }
+}
