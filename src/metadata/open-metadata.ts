@@ -156,6 +156,7 @@ async function openLog(
     disclosures,
     peerProof: peers,
     hasOneReplica: () => parts.admin.lastState(METADATA_STREAM)?.replicas.configured === 1,
+    isViewDamaged: () => parts.view.damage !== undefined,
   });
   return { log, disclosures, peers };
 }

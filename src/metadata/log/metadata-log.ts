@@ -72,6 +72,7 @@ export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'>, Run
   readonly peerProof?: Pick<PeerProof, 'ask'>;
   /** Whether the stream has one replica, whose server syncs each request in turn. */
   readonly hasOneReplica?: () => boolean;
+  readonly isViewDamaged?: () => boolean;
 }
 
 export class MetadataLog {
@@ -277,9 +278,9 @@ export class MetadataLog {
     const { feed, room } = this.#options;
     const { places } = pending;
     this.#refuse();
-    // The stream may have filled up while the commit waited.
-    if (pending.tries === 0) requireRoom(room, places);
     const attempt = this.#attemptOf(pending);
+    // The stream may have filled up while the commit waited, or while its group was refused.
+    if (pending.tries === 0 || (pending.sharesGuard && !attempt.isUnsure)) requireRoom(room, places);
     pending.sharesGuard = false;
     pending.groupsLeft = 0;
     if (attempt.timeoutMs() <= 0) return EXPIRED;
@@ -289,10 +290,13 @@ export class MetadataLog {
     return (await this.#guards.ensureWritten(guard, attempt)) ?? this.#sendGuarded(pending, guard);
   }
 
-  /** Once the reserve is in use, each commit checks the capacity by itself. */
+  /**
+   * A group is checked against the view, where one corrupt row would fail all of it. Once the reserve is in
+   * use, each commit checks the capacity by itself.
+   */
   #mayJoinGroup({ groupsLeft }: Pending): boolean {
-    const { feed, room } = this.#options;
-    return groupsLeft > 0 && feed !== undefined && !room.isFull;
+    const { feed, room, isViewDamaged } = this.#options;
+    return groupsLeft > 0 && feed !== undefined && !room.isFull && isViewDamaged?.() !== true;
   }
 
   async #tryTogether(group: readonly Pending[]): Promise<readonly TryOutcome[]> {

@@ -68,6 +68,7 @@ function startLog(syncMs) {
       },
     },
     hasOneReplica: () => true,
+    isViewDamaged: () => stream.isViewDamaged,
     clock,
     random: systemRandom,
     logger: silentLogger,
@@ -80,7 +81,7 @@ function startLog(syncMs) {
       ({ code, message }) => ({ kind: code ?? message, atMs: clock.monotonicMs() }),
     );
   const finish = async (commits) => (await Promise.all([Promise.all(commits), clock.advance(600_000)]))[0];
-  return { clock, stream, commit, finish };
+  return { stream, view: model.view, commit, finish };
 }
 
 const kindsOf = (ends) => [...new Set(ends.map(({ kind }) => kind))];
@@ -162,4 +163,21 @@ test('commits that waited while the metadata filled up are refused', async () =>
   const commits = times(100, (at) => commit(at));
   stream.isFull = true;
   expect((await finish(commits)).filter(({ kind }) => kind === 'no room')).toHaveLength(92);
+});
+
+test('commits whose group was refused while the metadata filled up are not sent again', async () => {
+  const { stream, commit, finish } = startLog(1);
+  stream.tombstones.has = (subject) => (stream.isFull ||= subject.endsWith('.50')) && subject.endsWith('.50');
+  const ends = await finish(times(100, (at) => commit(at, 'absent')));
+  expect(kindsOf(ends.slice(10))).toEqual(['no room']);
+});
+
+test('a corrupt row of the view fails only its own commit', async () => {
+  const { stream, view, commit, finish } = startLog(1);
+  stream.isViewDamaged = true;
+  view.recordAt = (subject) => {
+    if (subject.endsWith('.50')) throw new Error('corrupt');
+  };
+  const ends = await finish(times(100, (at) => commit(at, 'absent')));
+  expect(ends.map(({ kind }) => kind)).toEqual(Array(100).fill('committed').with(50, 'corrupt'));
 });
