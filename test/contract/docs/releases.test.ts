@@ -26,7 +26,7 @@ function linesWith(pattern: RegExp, pages: readonly string[]): string[] {
 }
 
 test('users meet "finalize" only in the upgrade page, the changelog and one remedy', () => {
-  const exempt = ['docs/guide/upgrade.md', CHANGELOG, 'docs/changelog-early.md', FORMATS, TROUBLESHOOTING];
+  const exempt = ['docs/guide/upgrade.md', CHANGELOG, 'docs/earlier-releases.md', FORMATS, TROUBLESHOOTING];
   const pages = PAGES.filter((page) => !page.startsWith('docs/internals/') && !exempt.includes(page));
   expect(linesWith(/finaliz/i, pages)).toEqual([]);
   expect(linesWith(/finaliz/i, [TROUBLESHOOTING]).slice(1)).toEqual([]);
