@@ -1,4 +1,4 @@
-// Keeps requests away from a node that has gone silent. docs/reference/silent-nodes.md specifies the probes.
+// Keeps requests away from a node that has gone silent. docs/internals/protocols.md specifies the probes.
 //
 // Invariants:
 //  1. A write is sent only to a node that has just answered.
