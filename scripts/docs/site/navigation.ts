@@ -36,13 +36,13 @@ export function navigationOf(root: string): Group[] {
   return groups;
 }
 
-/** A folder of the manual may have its own index, as the decisions do. */
+/** A folder of the manual may have its own index, as the contributors' part and its decisions do. */
 function childrenOf(root: string, index: string): Chapter[] {
   if (basename(index) !== 'README.md' || !index.startsWith('docs/')) return [];
   return [...readFileSync(join(root, index), 'utf8').matchAll(LISTED_PAGE)].map(([, , link = '']) => {
     const page = join(dirname(index), link);
     const [, title = link] = /^# (.*)/.exec(readFileSync(join(root, page), 'utf8')) ?? [];
-    return { title, page, children: [] };
+    return { title, page, children: childrenOf(root, page) };
   });
 }
 

@@ -1,4 +1,8 @@
-// Compares the Go client with HTTPS on the machine of a node: row 7 of docs/internals/perturbation-benchmark.md.
+// Compares the Go client with HTTPS on the machine of a node: row 7 of scripts/bench/perturbation.sh.
+//
+// A TUN device delays the packets between nodes, and the rise of the p50 with that delay gives the number of
+// round trips. Bytes and CPU time are those of all nodes and their NATS servers. Both clients use TLS, but
+// only the Go client sends a checksum.
 
 import { linkBytes } from '../growth/hosts.ts';
 import { outcomes, percentileMs, type Figure } from './figures.ts';

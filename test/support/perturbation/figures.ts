@@ -1,4 +1,7 @@
 // The figures of a case with their requirements, and their form as a line of a Markdown table.
+//
+// `failed` omits an early SlowDown of a large transfer, and `repeated` counts the successful calls that took
+// a second request. If `idle CPU` is near zero, the times measure the machine, and only the counts are valid.
 
 import { percentile } from '../../../scripts/bench/load/small-requests.ts';
 import { succeeded, type Call } from './load.ts';

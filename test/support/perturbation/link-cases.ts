@@ -1,4 +1,8 @@
-// The cases with limited links: rows 1, 2, 5 and 6 of docs/internals/perturbation-benchmark.md.
+// The cases with limited links: rows 1, 2, 5 and 6 of scripts/bench/perturbation.sh.
+//
+// A limit begins with its case, so the nodes have just seen a much faster link. The figure `link` is the
+// share of its rate that the successful transfers needed, from the first request to the last reply. Headers
+// leave at most 96 % for that. `wire` also counts headers, retransmissions and repairs.
 
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';

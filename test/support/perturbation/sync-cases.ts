@@ -1,4 +1,7 @@
-// The cases with delayed syncs: rows 3 and 4 of docs/internals/perturbation-benchmark.md.
+// The cases with delayed syncs: rows 3 and 4 of scripts/bench/perturbation.sh.
+//
+// Concurrent syncs wait side by side. If the figure `PUTs` is far below what was asked for, the machine was
+// too busy to make a replica lag.
 
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
