@@ -1,10 +1,12 @@
-// Checks the text of the project: the width of comments, the files that comments name, and discouraged words.
-// Words are checked in the manual, and in the names, comments and test titles of all TypeScript files.
+// Checks the text of the project: the width of comments, the files that comments and pages name, and
+// discouraged words. Words are checked in the manual, and in the names, comments and test titles of all
+// TypeScript files.
 //
 // Usage: node dist/scripts/check/check-prose.js
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { missingPaths } from './named-paths.ts';
 
 const COLUMNS_MAX = 110;
 const COMMENT = /^\s*(\/\/|\/\*|\*)/;
@@ -29,15 +31,19 @@ const DISCOURAGED: readonly (readonly [word: RegExp, replacement: string])[] = [
   [/\bglimpse/i, 'peek'],
 ];
 
+function pathsIn(directory: string): string[] {
+  return readdirSync(directory, { recursive: true, encoding: 'utf8' }).map((name) => join(directory, name));
+}
+
 function filesIn(directory: string): string[] {
-  const names = readdirSync(directory, { recursive: true, encoding: 'utf8' });
-  return names.filter((name) => /\.(ts|rs|md)$/.test(name)).map((name) => join(directory, name));
+  return pathsIn(directory).filter((path) => /\.(ts|rs|md)$/.test(path));
 }
 
 const PAGES = ['README.md', 'CONTRIBUTING.md', 'SECURITY.md', ...filesIn('docs')];
 const SOURCES = filesIn('src');
 const SUPPORT = [...filesIn('test'), ...filesIn('scripts')];
 const KNOWN = new Set([...PAGES, ...SOURCES, ...SUPPORT].map((path) => basename(path)));
+const PROJECT = ['src', 'test', 'scripts', 'config', 'schemas', 'subjects'].flatMap(pathsIn);
 
 /** Text in backticks is exempt, because released names stay. */
 function wordFaults(text: string): string[] {
@@ -71,13 +77,17 @@ function titleFaults(path: string): string[] {
   return titles.flatMap((title) => wordFaults(title).map((fault) => `${path}: ${fault} in "${title}"`));
 }
 
+function pathFaults(page: string): string[] {
+  return missingPaths(readFileSync(page, 'utf8'), PROJECT).map((path) => `${page}: ${path} does not exist`);
+}
+
 const isTypeScript = (path: string): boolean => path.endsWith('.ts');
 const faults = [
   ...SOURCES.filter(isTypeScript).flatMap((path) => lineFaults(path, commentFaults)),
   ...[...SOURCES, ...SUPPORT]
     .filter(isTypeScript)
     .flatMap((path) => [...titleFaults(path), ...lineFaults(path, commentWordFaults)]),
-  ...PAGES.flatMap((path) => lineFaults(path, wordFaults)),
+  ...PAGES.flatMap((path) => [...lineFaults(path, wordFaults), ...pathFaults(path)]),
 ];
 for (const fault of faults) process.stderr.write(`${fault}\n`);
 process.exitCode = faults.length === 0 ? 0 : 1;

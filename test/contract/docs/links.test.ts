@@ -1,4 +1,5 @@
-// What the pages and the comments point at is there: files, headings, source files, decisions.
+// What the pages and the comments point at is there: files, headings and decisions. `make check` verifies the
+// source paths that pages name.
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, normalize } from 'node:path';
@@ -6,7 +7,6 @@ import { expect, test } from '@jest/globals';
 
 const PAGES = ['README.md', ...filesIn('docs', '.md')];
 const SOURCES = filesIn('src', '.ts');
-const TESTS = filesIn('test', '.ts');
 
 function filesIn(directory: string, end: string): string[] {
   const names = readdirSync(directory, { recursive: true, encoding: 'utf8' });
@@ -41,19 +41,6 @@ test('every relative link of a page leads to a file and, where it names one, to 
       .map(([link]) => `${page}: ${link}`),
   );
   expect(dead).toEqual([]);
-});
-
-test('source files that pages name exist', () => {
-  const layers = readdirSync('src');
-  const named = new RegExp(`\`((?:${layers.join('|')})/[\\w/-]+)(\\.ts)?\``, 'g');
-  const lost = PAGES.flatMap((page) =>
-    [...text(page).matchAll(named)]
-      .filter(([, path]) => !SOURCES.some((file) => file.startsWith(`src/${path}`)))
-      // Both src/ and test/ have a folder `cluster`.
-      .filter(([, path]) => !TESTS.some((file) => file.startsWith(`test/${path}`)))
-      .map(([name]) => `${page}: ${name}`),
-  );
-  expect(lost).toEqual([]);
 });
 
 test('pages that comments name exist', () => {
