@@ -3,8 +3,10 @@
 //
 //   node dist/scripts/bench/s3-table.js [--turns 3] [--duration 2] [--warm-up 30] [--rows 'ROW;…']
 //     [--ca FILE] [--one-at-a-time] [--wait 'NAME=COMMAND']… [--nats NAME] [--no-versioning NAME] [--raw FILE]
-//     NAME=ENDPOINT[,PID…] …
+//     [--nodes 3] [--cpu-limit 1.1] NAME=ENDPOINT[,PID…]|NAME=CHECKOUT …
 //
+// For a built checkout, the script runs a cluster of --nodes nodes in TMPDIR, with TLS on NATS.
+// --cpu-limit fails the run if a row costs the first store more than that multiple of the second's CPU time.
 // The first store is compared with the others. The pids are those of a store's server processes: the script
 // reads their CPU time and memory, and with --one-at-a-time it pauses them while it measures another store.
 // --wait gives a command that must succeed before each turn of that store. Give Predastore
@@ -12,21 +14,29 @@
 // first turn, Predastore gets a fixed number of requests of each kind, for at most --warm-up seconds each.
 // --nats names the store that the variables of `predastore client-key` lead to. Only it gets the NATS rows.
 // --no-versioning names a store that cannot run the rows of versioned buckets.
-// --raw appends each measurement to a file, as a line of JSON. All stores take the credentials of
+// --raw appends each measurement to a file, as a line of JSON. All endpoints take the credentials of
 // AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and the region of AWS_DEFAULT_REGION.
 
 import { appendFileSync, readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { connectStore } from '../../src/net/client/index.ts';
-import { MeasuredStore, type Measurement } from './load/measured-store.ts';
-import { tablesOf } from './load/store-tables.ts';
+import { startCheckout } from './load/local-nodes.ts';
+import { MeasuredStore, type Measurement, type Row } from './load/measured-store.ts';
+import { cpuRatioOf, tablesOf } from './load/store-tables.ts';
 import type { Store, Work } from './load/turns.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
+/**
+ * A row that exceeds the CPU limit gets this many more rounds. One turn can cost a quarter more by chance, for
+ * example if the nodes collect garbage in it to return the memory of an earlier row.
+ */
+const CONFIRMING_ROUNDS = 8;
 
-const SMALL_PUTS: Work = { operation: 'put', sizeBytes: 4 * KIB, objects: 1000 };
-const LARGE_PUTS: Work = { operation: 'put', sizeBytes: 4 * MIB, objects: 60 };
+const OVERWRITES: Work = { operation: 'put', sizeBytes: 4 * KIB, objects: 200 };
+const SMALL_PUTS: Work = { ...OVERWRITES, writesNewKeys: true };
+const LARGE_PUTS: Work = { ...SMALL_PUTS, sizeBytes: 4 * MIB };
+const DELETES: Work = { operation: 'delete', sizeBytes: 4 * KIB, objects: 1000 };
 const LARGE_GETS: Work = { operation: 'get', sizeBytes: 4 * MIB, objects: 24 };
 const RANGES: Work = { ...LARGE_GETS, rangeBytes: 64 * KIB };
 const GUEST: Work = { ...RANGES, connections: 1 };
@@ -55,11 +65,13 @@ const ROWS: Readonly<Record<string, Work>> = {
   'NATS, GET 4 MiB': { ...LARGE_GETS, usesNats: true },
   'PUT 4 KiB, alone': { ...SMALL_PUTS, connections: 1 },
   'PUT 4 KiB': SMALL_PUTS,
+  'PUT 4 KiB, overwriting': OVERWRITES,
   'PUT 4 KiB, versioned': { ...SMALL_PUTS, isVersioned: true },
   'NATS, PUT 4 KiB': { ...SMALL_PUTS, usesNats: true },
-  DELETE: { operation: 'delete', sizeBytes: 4 * KIB, objects: 1500 },
+  DELETE: { ...DELETES, objects: 1500 },
+  'DeleteObjects, per key, alone': { ...DELETES, keysPerRequest: 1000, connections: 1 },
   '64 KiB beside small PUTs': { ...GUEST, beside: { ...SMALL_PUTS, connections: 1 } },
-  'PUT 1 MiB': { operation: 'put', sizeBytes: MIB, objects: 200 },
+  'PUT 1 MiB': { ...SMALL_PUTS, sizeBytes: MIB },
   'PUT 4 MiB, alone': { ...LARGE_PUTS, connections: 1 },
   'PUT 4 MiB': LARGE_PUTS,
   'NATS, PUT 4 MiB': { ...LARGE_PUTS, usesNats: true },
@@ -74,6 +86,8 @@ const { values, positionals } = parseArgs({
     'warm-up': { type: 'string', default: '30' },
     wait: { type: 'string', multiple: true, default: [] },
     'one-at-a-time': { type: 'boolean', default: false },
+    nodes: { type: 'string', default: '3' },
+    'cpu-limit': { type: 'string' },
     nats: { type: 'string' },
     'no-versioning': { type: 'string' },
     raw: { type: 'string' },
@@ -82,14 +96,24 @@ const { values, positionals } = parseArgs({
   },
 });
 
+const names = positionals.map((text) => text.replace(/=.*/, ''));
 for (const name of [values.nats, values['no-versioning']])
-  if (name !== undefined && !positionals.some((text) => text.startsWith(`${name}=`)))
-    throw new Error(`There is no store "${name}".`);
+  if (name !== undefined && !names.includes(name)) throw new Error(`There is no store "${name}".`);
+const cpuLimit = Number(values['cpu-limit'] ?? Infinity);
+if (values['cpu-limit'] !== undefined && (Number.isNaN(cpuLimit) || positionals.length < 2))
+  throw new Error('--cpu-limit needs a number and two stores.');
 const natsClient = values.nats === undefined ? undefined : await connectStore();
 
-function storeOf(text: string): Store {
+async function storeOf(text: string, index: number): Promise<Store> {
   const [, name, endpoint, pids = ''] = /^([^=]+)=([^,]+)(?:,(.*))?$/.exec(text) ?? [];
   if (name === undefined || endpoint === undefined) throw new Error(`not a store: ${text}`);
+  if (!URL.canParse(endpoint)) {
+    const hosts = Array.from(
+      { length: Number(values.nodes) },
+      (_, node) => `127.11.${80 + index}.${node + 1}`,
+    );
+    return { name, ...(await startCheckout(endpoint, hosts)) };
+  }
   const url = new URL(endpoint);
   if (!/^(127\.|localhost$|\[::1\]$)/.test(url.hostname)) throw new Error('only endpoints of this machine');
   return {
@@ -112,28 +136,36 @@ if (unknown !== undefined)
   throw new Error(`There is no row "${unknown}". The rows are: ${Object.keys(ROWS).join('; ')}`);
 const rows = Object.entries(ROWS).filter(([name]) => wanted.includes(name));
 const times = { durationMs: Number(values.duration) * 1000, warmUpMaxMs: Number(values['warm-up']) * 1000 };
-const stores = positionals.map(storeOf).map((store) => {
-  const prefix = `${store.name}=`;
-  const waitCommand = values.wait.find((text) => text.startsWith(prefix))?.slice(prefix.length);
-  return new MeasuredStore(store, { ...times, waitCommand });
-});
-const unused = values.wait.find((text) => !stores.some(({ name }) => text.startsWith(`${name}=`)));
+const stores: MeasuredStore[] = [];
+const unused = values.wait.find((text) => !names.some((name) => text.startsWith(`${name}=`)));
 if (unused !== undefined) throw new Error(`--wait '${unused}' names no store. Write it as NAME=COMMAND.`);
 const measurements: Measurement[] = [];
+const ratioOf = (row: string): number => cpuRatioOf(measurements, row, stores);
+const costlyRows = (): Row[] => rows.filter(([row]) => ratioOf(row) > cpuLimit);
 
 /** An interrupted run also resumes the stores and prints what it has measured. */
 function finish(exitCode: number): void {
   for (const store of stores) store.signal('SIGCONT');
-  process.stdout.write(tablesOf(measurements, rows), () => process.exit(exitCode));
+  const excesses = costlyRows().map(
+    ([row]) => `\nAbove the CPU limit: "${row}" costs ${ratioOf(row).toFixed(2)} times as much.\n`,
+  );
+  process.stdout.write(tablesOf(measurements, rows) + excesses.join(''), () => process.exit(exitCode));
 }
 
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => finish(1));
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => finish(1));
+for (const [index, argument] of positionals.entries()) {
+  const store = await storeOf(argument, index);
+  const prefix = `${store.name}=`;
+  const waitCommand = values.wait.find((text) => text.startsWith(prefix))?.slice(prefix.length);
+  stores.push(new MeasuredStore(store, { ...times, waitCommand }));
+}
 let exitCode = 0;
-for (let round = 0; round < Number(values.turns); round += 1)
+
+async function measureRound(round: number, chosen: readonly Row[]): Promise<void> {
   for (const store of stores) {
     if (values['one-at-a-time'])
       for (const other of stores) other.signal(other === store ? 'SIGCONT' : 'SIGSTOP');
-    const supported = rows.filter(
+    const supported = chosen.filter(
       ([, { usesNats = false, isVersioned = false }]) =>
         (!usesNats || store.name === values.nats) && (!isVersioned || store.name !== values['no-versioning']),
     );
@@ -147,4 +179,11 @@ for (let round = 0; round < Number(values.turns); round += 1)
       exitCode = 1;
     }
   }
-finish(exitCode);
+}
+
+const turns = Number(values.turns);
+for (let round = 0; round < turns; round += 1) await measureRound(round, rows);
+const suspects = costlyRows();
+if (suspects.length > 0)
+  for (let round = turns; round < turns + CONFIRMING_ROUNDS; round += 1) await measureRound(round, suspects);
+finish(costlyRows().length > 0 ? 1 : exitCode);

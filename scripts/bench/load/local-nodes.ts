@@ -1,6 +1,9 @@
 // Creates the cluster that a benchmark measures: one node without parity, or several with one parity shard.
 
-import { mkdir, writeFile } from 'node:fs/promises';
+import { execFileSync } from 'node:child_process';
+import { rmSync } from 'node:fs';
+import { mkdir, mkdtemp, readFile, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LocalCluster } from '../../../src/tools/cli/local/local-cluster.ts';
 import { loadConfig } from '../../../src/contracts/config/load-config.ts';
@@ -9,6 +12,9 @@ import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { PROJECT_DIRECTORY } from '../../../src/base/platform/version.ts';
+import { present } from '../../../src/base/core/assert.ts';
+import { runningProcess, signalProcess } from '../../../src/storage/data-directory/process-record.ts';
+import type { Store } from './turns.ts';
 
 export const IDENTITY = {
   accessKeyId: 'AKIABENCHBENCHBENCH0',
@@ -16,6 +22,14 @@ export const IDENTITY = {
   region: 'ap-southeast-2',
 };
 export const ACCOUNT = '111111111111';
+
+async function nodeEnvironment(): Promise<NodeJS.ProcessEnv> {
+  const cacheDirectory = join(PROJECT_DIRECTORY, '.cache');
+  return {
+    ...process.env,
+    NATS_SERVER_BIN: await ensureNatsServer({ cacheDirectory, logger: silentLogger }),
+  };
+}
 
 /** Creates `directory` with the configuration. `settings` continues its table `[s3]`. Starts no node. */
 export async function clusterIn(
@@ -38,14 +52,49 @@ export async function clusterIn(
 [[auth]]\naccess_key_id = "${IDENTITY.accessKeyId}"\nsecret_access_key = "${IDENTITY.secretAccessKey}"
 account_id = "${ACCOUNT}"\n${nodes.join('')}`,
   );
-  const cacheDirectory = join(PROJECT_DIRECTORY, '.cache');
-  const natsServer = await ensureNatsServer({ cacheDirectory, logger: silentLogger });
   return new LocalCluster({
     config: loadConfig(file),
     directory,
     entry: join(checkout, 'dist/src/bin/s3d.js'),
-    environment: { ...process.env, NATS_SERVER_BIN: natsServer },
+    environment: await nodeEnvironment(),
     clock: systemClock,
     random: systemRandom,
   });
+}
+
+/**
+ * Runs a cluster of a built checkout until this process exits. The checkout's own command starts it, because
+ * the flags of Node.js differ between releases. NATS has TLS, as it has on any address other than loopback.
+ */
+export async function startCheckout(
+  checkout: string,
+  hosts: readonly string[],
+): Promise<Omit<Store, 'name'>> {
+  const parent = await mkdtemp(join(tmpdir(), 'predastore-bench-'));
+  const cluster = await clusterIn(join(parent, 'cluster'), hosts, '[nats]\ntls = true');
+  const env = { ...(await nodeEnvironment()), PREDA_DIR: cluster.directory };
+  const dev = (...args: string[]): Buffer =>
+    execFileSync(join(checkout, 'bin/predastore'), ['dev', ...args, cluster.config.file], {
+      env,
+      stdio: 'pipe',
+    });
+  const pids: number[] = [];
+  process.once('exit', () => {
+    // The data is deleted, so the nodes need not drain. `down` also stops those of an incomplete start.
+    for (const pid of pids) signalProcess(pid, 'SIGKILL');
+    dev('down');
+    rmSync(parent, { recursive: true });
+  });
+  dev('up', '--wait');
+  const records = cluster.nodes.flatMap(({ id }) => [
+    cluster.files.recordFile(id),
+    cluster.files.natsRecord(id),
+  ]);
+  for (const file of records) pids.push(present(await runningProcess(file), 'a server of the cluster').pid);
+  return {
+    endpoint: new URL(cluster.endpoint(present(cluster.nodes[0], 'the first node').id)),
+    pids: pids.map(String),
+    ca: await readFile(cluster.certificates.caFile),
+    identity: IDENTITY,
+  };
 }

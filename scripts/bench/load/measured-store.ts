@@ -109,11 +109,11 @@ export class MeasuredStore {
       warmed.add(load);
       const wanted = warmUpRequestsOf(work);
       const beganMs = performance.now();
+      // A second connection would find no keys left for its DeleteObjects, and end the run.
+      const step = { durationMs: WARM_UP_STEP_MS, connections: work.keysPerRequest === undefined ? 16 : 1 };
       let sent = 0;
       while (sent < wanted && performance.now() < beganMs + this.#options.warmUpMaxMs)
-        sent += Math.round(
-          (await inTime(load(0, { durationMs: WARM_UP_STEP_MS }), WARM_UP_STEP_MS)).requests,
-        );
+        sent += Math.round((await inTime(load(0, step), WARM_UP_STEP_MS)).requests);
       const outcome =
         sent < wanted ? `is NOT warm: --warm-up allowed only ${sent} of ${wanted}` : `is warm after ${sent}`;
       console.error(`${this.name}, ${row}: the store ${outcome} requests in ${secondsSince(beganMs)} s.`);
@@ -186,8 +186,8 @@ export class MeasuredStore {
   }
 
   async #loadOf(work: Work): Promise<Load> {
-    const { operation, sizeBytes, rangeBytes, order, isVersioned, usesNats } = work;
-    const id = [operation, sizeBytes, rangeBytes, work.objects, order, isVersioned, usesNats].join();
+    const { operation, sizeBytes, order } = work;
+    const id = JSON.stringify({ ...work, connections: undefined, beside: undefined });
     const known = this.#loads.get(id);
     if (known !== undefined) return known;
     const cacheBytes = order === 'cycle' ? cacheFigure(await this.#metrics(), 'capacity_bytes') : 0;

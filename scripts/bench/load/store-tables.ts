@@ -13,6 +13,25 @@ function ratio(own: readonly Measurement[], first: readonly Measurement[], figur
   return own === first ? '' : ` (${(usual(first, figure) / usual(own, figure)).toFixed(2)})`;
 }
 
+/**
+ * The first store's CPU time for a row divided by the second's, or NaN if they share no round of it. It is the
+ * median of the rounds' ratios, because the speed of a shared machine changes from minute to minute.
+ */
+export function cpuRatioOf(
+  measurements: readonly Measurement[],
+  row: string,
+  stores: readonly { readonly name: string }[],
+): number {
+  const [first = [], second = []] = stores.map(({ name }) =>
+    measurements.filter((one) => one.store === name && one.row === row),
+  );
+  return median(
+    first.flatMap(({ round, cpuMs }) =>
+      second.filter((other) => other.round === round).map((other) => cpuMs / other.cpuMs),
+    ),
+  );
+}
+
 type Cell = (own: readonly Measurement[], first: readonly Measurement[], work: Work) => string;
 
 const TABLES: Readonly<Record<string, Cell>> = {

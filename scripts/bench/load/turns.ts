@@ -18,7 +18,12 @@ const WARM_UP_MS = 400;
 const TICK_MS = 10;
 
 export type Work = Pick<LoadOptions, 'operation' | 'sizeBytes' | 'objects'> &
-  Partial<Pick<LoadOptions, 'rangeBytes' | 'order' | 'connections' | 'isVersioned'>> & {
+  Partial<
+    Pick<
+      LoadOptions,
+      'rangeBytes' | 'order' | 'connections' | 'isVersioned' | 'writesNewKeys' | 'keysPerRequest'
+    >
+  > & {
     readonly usesNats?: boolean;
     /** A background load that runs during the measurement. */
     readonly beside?: Pick<LoadOptions, 'operation' | 'sizeBytes' | 'objects' | 'connections'>;

@@ -33,6 +33,10 @@ export interface LoadOptions {
   readonly warmUpMs: number;
   /** Keys prepared for reading and listing, and rotated through by writing. */
   readonly objects: number;
+  /** Makes `put` write each key once, however many `objects` there are. */
+  readonly writesNewKeys?: boolean;
+  /** Makes `delete` send DeleteObjects with this many keys. The result then counts keys as requests. */
+  readonly keysPerRequest?: number;
   /** Names existing empty objects. Randomly chosen even ones are read, and odd ones are overwritten. */
   readonly keyOf?: (number: number) => string;
   /** Share of reads in a mixed run. */
@@ -82,9 +86,11 @@ export type Load = (
   changes?: Partial<Pick<LoadOptions, 'connections' | 'durationMs' | 'onBegin' | 'onEnd'>>,
 ) => Promise<LoadResult>;
 
+const newPrefix = (): string => `load-${randomBytes(3).toString('hex')}/`;
+
 /** Stores the objects that the load reads. */
 export async function prepareLoad(options: LoadOptions): Promise<Load> {
-  const prefix = `load-${randomBytes(3).toString('hex')}/`;
+  let prefix = newPrefix();
   const first = new LoadRun(options, prefix);
   await first.putBucket([], Buffer.alloc(0));
   if (options.isVersioned === true) await first.putBucket([['versioning', '']], VERSIONING);
@@ -97,6 +103,7 @@ export async function prepareLoad(options: LoadOptions): Promise<Load> {
     order === 'random' ? undefined : new UnreadRanges(options, order);
   let unread = newRanges();
   return async (warmUpMs, changes) => {
+    if (deletes || options.writesNewKeys === true) prefix = newPrefix();
     if (deletes || unread?.needsNewObjects === true) {
       await new LoadRun(options, prefix).prepare();
       unread = newRanges();
@@ -157,7 +164,7 @@ class LoadRun {
 
   async measure(unread?: UnreadRanges): Promise<LoadResult> {
     // Each of these requests is sent once, so the run would otherwise include the time to sign it.
-    if (this.#options.operation === 'delete')
+    if (this.#options.operation === 'delete' && this.#options.keysPerRequest === undefined)
       for (let number = 0; number < this.#options.objects; number += 1) await this.#delete(number);
     const connections = await this.#openConnections();
     const begin = performance.now() + this.#options.warmUpMs;
@@ -194,7 +201,8 @@ class LoadRun {
   }
 
   #send(connection: LoadConnection, { head, body, request }: Step): Promise<Answer> {
-    const { natsClient, operation } = this.#options;
+    const { natsClient, operation, keysPerRequest } = this.#options;
+    if (keysPerRequest !== undefined) return sendDeleteObjects(connection, head, body);
     if (natsClient === undefined) return connection.request(head, body);
     if (request === undefined) throw new Error(`this load of "${operation}" cannot use NATS`);
     return sendOverNats(natsClient, request, body);
@@ -209,18 +217,14 @@ class LoadRun {
   }): void {
     const { answer, step, sentMs, begin, end } = sample;
     const now = performance.now();
-    const good =
-      answer.status >= 200 &&
-      answer.status < 300 &&
-      (step.body !== undefined || step.bodyBytes <= answer.bodyBytes);
-    if (!good) {
+    if (!hasSucceeded(step, answer)) {
       const code = /<Code>([^<]+)/.exec(answer.errorText)?.[1] ?? '';
       const what = `${answer.status} ${code}`.trim();
       this.#errors.set(what, (this.#errors.get(what) ?? 0) + 1);
       return;
     }
     const share = Math.max(0, Math.min(now, end) - Math.max(sentMs, begin)) / (now - sentMs);
-    this.#requests += share;
+    this.#requests += share * (this.#options.keysPerRequest ?? 1);
     this.#bytes += share * step.bodyBytes;
     if (now < begin || now >= end) return;
     this.#latency.record((now - sentMs) * 1000);
@@ -229,10 +233,11 @@ class LoadRun {
   }
 
   #choose(): Promise<Step> | undefined {
-    const { operation, objects, readShare, keyOf } = this.#options;
+    const { operation, objects, readShare, keyOf, writesNewKeys } = this.#options;
     if (keyOf !== undefined) return this.#anywhere(keyOf);
     if (operation === 'list') return this.#list();
-    if (operation === 'delete') return this.#next < objects ? this.#delete(this.#next++) : undefined;
+    if (operation === 'delete') return this.#deleteNext();
+    if (writesNewKeys === true) return this.#put(this.#next++);
     if (operation === 'put') return this.#put(this.#next++ % objects);
     if (operation === 'mixed' && Math.random() >= readShare) return this.#put(this.#next++ % objects);
     return this.#get(Math.floor(Math.random() * objects));
@@ -262,6 +267,25 @@ class LoadRun {
     });
     const request = { Bucket: this.#options.bucket, Key: key };
     return { head, body: this.#body, bodyBytes: this.#body.length, request };
+  }
+
+  #deleteNext(): Promise<Step> | undefined {
+    const { objects, keysPerRequest } = this.#options;
+    if (this.#next + (keysPerRequest ?? 1) > objects) return undefined;
+    if (keysPerRequest === undefined) return this.#delete(this.#next++);
+    return this.#deleteObjects(Array.from({ length: keysPerRequest }, () => this.#next++));
+  }
+
+  async #deleteObjects(numbers: readonly number[]): Promise<Step> {
+    const objects = numbers.map((number) => `<Object><Key>${this.#prefix}${number}</Key></Object>`);
+    const body = Buffer.from(`<Delete><Quiet>true</Quiet>${objects.join('')}</Delete>`);
+    const md5 = createHash('md5').update(body).digest('base64');
+    const head = await this.#head('POST', '', [['delete', '']]);
+    return {
+      head: `${head}Content-MD5: ${md5}\r\nContent-Length: ${body.length}\r\n\r\n`,
+      body,
+      bodyBytes: 0,
+    };
   }
 
   async #delete(number: number): Promise<Step> {
@@ -332,6 +356,18 @@ class LoadRun {
     await Promise.all(connections.map((connection) => connection.open()));
     return connections;
   }
+}
+
+function hasSucceeded(step: Step, { status, errorText, bodyBytes }: Answer): boolean {
+  const isComplete = step.body !== undefined || step.bodyBytes <= bodyBytes;
+  return status >= 200 && status < 300 && errorText === '' && isComplete;
+}
+
+/** DeleteObjects reports the keys that failed in a reply with the status 200. */
+async function sendDeleteObjects(connection: LoadConnection, head: string, body?: Buffer): Promise<Answer> {
+  let reply = '';
+  const answer = await connection.request(head, body, (piece) => (reply += piece.toString('latin1')));
+  return reply.includes('<Error>') ? { ...answer, errorText: reply } : answer;
 }
 
 /** Runs `work` on all connections at once, and then closes them. */
