@@ -12,7 +12,7 @@ NATS_CLI_VERSION := v0.5.0
 CHECKS := $(addprefix check-,format rust-and-shell lint layers asyncapi dead contracts compatibility site prose tests)
 
 .DEFAULT_GOAL := help
-.PHONY: help compile build dev test-servers test-tools shipped-programs nats-cli test test-all test-durations test-long test-without-core test-long-without-core test-faults test-growth test-site test-guests test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit docs certs bench bench-overload bench-disk-space bench-perturbation clean \
+.PHONY: help compile build dev test-servers test-tools shipped-programs nats-cli test test-all test-durations test-long test-without-core test-long-without-core test-faults test-growth test-site test-guests test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit docs certs bench bench-release bench-overload bench-disk-space bench-perturbation clean \
 	release package test-package image test-image docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 EVERYDAY := dev test check test-all build docs
@@ -131,6 +131,9 @@ certs: build ## make certificates for a cluster on this machine
 
 bench: build ## measure a cluster
 	./scripts/bench.sh $(CLUSTER)
+
+bench-release: shipped-programs ## fail if a request costs a tenth more CPU than in PREVIOUS, a tag or commit; ARGS: see s3-table.ts
+	./scripts/release/compare-cpu.sh '$(PREVIOUS)' $(ARGS)
 
 bench-overload: build ## slow, flooding and aborting clients against one node, 9 minutes; ARGS=--help lists the options
 	node dist/scripts/bench/overload.js $(ARGS)
