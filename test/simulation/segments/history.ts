@@ -277,17 +277,18 @@ export class History {
     if (reader !== undefined) this.#held.push({ key: number, reader });
   }
 
-  /** Puts a shard where the same shard lies, as repair does. */
+  /** Puts a shard where the same shard lies or is missing, as repair does. */
   async #repair(number: number): Promise<void> {
     const states = this.#parts.expected.of(number);
-    const [lengthBytes] = states;
-    if (states.length > 1 || lengthBytes === undefined || lengthBytes === 'absent') return;
+    const [state] = states;
+    if (states.length > 1 || state === undefined) return;
+    const lengthBytes = state === 'absent' ? 100 + 9_000 * (number % 3) : state;
     const key = keyOf(number);
     const request = { key, objectHash: hashOf(key), lengthBytes, replaces: true } as const;
     const writer = await this.#shards.append(request);
     try {
       await writer.write(expectedBytes(number, lengthBytes));
-      await writer.commit(recordOf(key));
+      await (state === 'absent' ? this.#commit(writer, number, lengthBytes) : writer.commit(recordOf(key)));
     } finally {
       await writer.abort();
     }

@@ -28,6 +28,7 @@ export class IndexPlan {
   readonly #totals = new Map<number, SegmentTotals>();
   /** A corrupt row was removed, so it is unknown which segment's totals must be reduced. */
   #lostCount = false;
+  #onlyAdds = true;
 
   constructor(parts: IndexPlanParts) {
     this.#parts = parts;
@@ -35,6 +36,11 @@ export class IndexPlan {
 
   get isEmpty(): boolean {
     return this.#rows.size === 0;
+  }
+
+  /** The plan neither removes nor replaces a row. */
+  get onlyAdds(): boolean {
+    return this.#onlyAdds;
   }
 
   get totals(): ReadonlyMap<number, SegmentTotals> {
@@ -84,6 +90,7 @@ export class IndexPlan {
   }
 
   #forget(before: Planned): void {
+    this.#onlyAdds &&= before === undefined;
     if (before === 'damaged') this.#lostCount = true;
     else if (before !== undefined) this.#count(before, -1);
   }

@@ -9,7 +9,8 @@
 //   U1. Publications run one at a time, in call order, so their index lookups are still valid when they are
 //       applied.
 //   U2. Only a new shard is acknowledged before the index on disk has it, and only if its row comes after a
-//       durable mark. Recovery finds it there (index/late-rows.ts).
+//       durable mark. Recovery finds it there (index/late-rows.ts). A rebuilt shard that replaces no row is
+//       new too.
 //   U3. Every other change waits until those shards are in the index, and moves the marks past all published
 //       rows, so recovery never restores a deleted shard.
 //   U4. A move replaces only the row that it was read from. It has no effect on a shard that was deleted,
@@ -172,7 +173,7 @@ export class Publisher {
     deletes: readonly (readonly ShardKey[])[],
   ): Promise<Publication> {
     const { index, segments, lateness } = this.#parts;
-    if (!this.#onlyAddsLateRows(shards, deletes.length)) await this.#flushing;
+    if (index.lateRows >= lateness.rowsMax) await this.#flushing;
     // Must run before planning, because it removes the marks of retired segments.
     if (index.lateRows >= lateness.rowsMax) await this.#catchUp();
     const plan = new IndexPlan({
@@ -184,7 +185,8 @@ export class Publisher {
     });
     const outcomes = shards.map((shard) => planPut(plan, shard));
     const removed = deletes.map((keys) => keys.filter((key) => plan.remove(key)).length);
-    const mayBeLate = removed.every((count) => count === 0) && shards.every((shard) => this.#isFound(shard));
+    const mayBeLate = plan.onlyAdds && shards.every((shard) => this.#isFound(shard));
+    if (!mayBeLate) await this.#flushing;
     if (!plan.isEmpty && !mayBeLate && index.lateRows > 0) await this.#catchUp();
     for (const shard of shards) this.#moveMark(shard);
     if (plan.isEmpty) return { outcomes, removed };
@@ -195,16 +197,9 @@ export class Publisher {
     return { outcomes, removed };
   }
 
-  #onlyAddsLateRows(shards: readonly DurableShard[], deletes: number): boolean {
-    const { index, lateness } = this.#parts;
-    return (
-      deletes === 0 && index.lateRows < lateness.rowsMax && shards.every((shard) => this.#isFound(shard))
-    );
-  }
-
-  /** Whether crash recovery would find the shard in its sidecar. */
+  /** Whether crash recovery would find the shard in its sidecar, provided that the index lacks its key. */
   #isFound({ entry, expects }: DurableShard): boolean {
-    return expects.kind === 'absent' && this.#marked.has(entry.extent.segment);
+    return expects.kind !== 'extent' && this.#marked.has(entry.extent.segment);
   }
 
   #moveMark({ entry, expects }: DurableShard): void {
