@@ -1,5 +1,8 @@
 // Runs many repairs with a bounded number of workers.
 //
+// A worker begins its next repair while its last shard waits for the disk, so that many small shards share
+// each sync. More workers would do that too, but their reads would queue ahead of those of clients.
+//
 // A record is rewritten as a whole, so one commit for each shard of an object with many parts would be
 // quadratic. The repairs of such objects are staged, and recorded together every few seconds.
 //
@@ -7,14 +10,19 @@
 // its own workers. While more urgent repairs succeed, the batch leaves the others to the next scan. A repair
 // that hangs or fails defers nothing.
 
+import { sumOf } from '../../base/core/amounts.ts';
+import { MIB } from '../../base/core/limits.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import { TimeSlice } from '../../base/platform/steps.ts';
 import { compareOrder, PRIORITIES, type WorkOrder } from '../../base/scheduler/work.ts';
+import type { OnWritten } from '../repair/rebuild-shard.ts';
 import type { Repair, ShardRepairer, StagedRepair } from './shard-repairer.ts';
 
 /** Repairs that may wait for a worker; `add` waits before it takes more. */
 const QUEUED_MAX = 64;
+/** Limits the repairs that finish without a worker. A client's write may have to sync their bytes too. */
+const FINISHING_MAX = { shards: 32, bytes: 4 * MIB };
 /** Far less than the grace after which a copied shard that no record names is collected. */
 const RECORD_AFTER_MS = 5_000;
 /** Where recording is slow, because an object has many copies, it waits this many times its own duration. */
@@ -45,6 +53,8 @@ export class RepairBatch<Item extends BatchedRepair> {
   /** The most urgent order that has lately succeeded, and how many repairs it may still defer. */
   #leading: { readonly order: WorkOrder; deferrals: number } | undefined;
   readonly #running = new Set<Promise<void>>();
+  /** The shard length of each repair that has released its worker. */
+  readonly #finishing = new Map<Item, number>();
   #staged = new Map<Item, StagedRepair>();
   #firstStagedMs = 0;
   #recordAfterMs = RECORD_AFTER_MS;
@@ -63,7 +73,7 @@ export class RepairBatch<Item extends BatchedRepair> {
       if (workers.waiting < QUEUED_MAX - 1) break;
       await Promise.race(this.#running);
     }
-    const work = workers.run(() => this.#run(repair)).finally(() => this.#running.delete(work));
+    const work = this.#runOn(workers, repair).finally(() => this.#running.delete(work));
     this.#running.add(work);
     await this.recordIfDue();
   }
@@ -100,20 +110,35 @@ export class RepairBatch<Item extends BatchedRepair> {
       this.#leading = { order, deferrals: DEFERRED_MAX };
   }
 
-  async #run(repair: Item): Promise<void> {
+  async #runOn(workers: Limiter, repair: Item): Promise<void> {
+    const release = await workers.acquire();
+    try {
+      await this.#run(repair, (lengthBytes) => {
+        const bytes = sumOf([lengthBytes, ...this.#finishing.values()], (length) => length);
+        if (this.#finishing.size >= FINISHING_MAX.shards || bytes > FINISHING_MAX.bytes) return;
+        this.#finishing.set(repair, lengthBytes);
+        release();
+      });
+    } finally {
+      this.#finishing.delete(repair);
+      release();
+    }
+  }
+
+  async #run(repair: Item, onWritten: OnWritten): Promise<void> {
     const { repairer, clock, stopping, onDone, onFailure } = this.#options;
     if (stopping.aborted || this.#defers(repair)) return;
     const { write, index, move } = repair;
     try {
       if (repair.isOfLargeRecord) {
-        const staged = await repairer.stage(repair);
+        const staged = await repairer.stage(repair, onWritten);
         if (this.#staged.size === 0) this.#firstStagedMs = clock.monotonicMs();
         this.#staged.set(repair, staged);
         return;
       }
       const outcome = await (move === undefined
-        ? repairer.repair({ write, index, suspect: false })
-        : repairer.adopt(write, move));
+        ? repairer.repair({ write, index, suspect: false, onWritten })
+        : repairer.adopt(write, move, onWritten));
       if (outcome === 'rebuilt') this.#noteSuccess(repair);
       onDone(repair);
     } catch (error) {

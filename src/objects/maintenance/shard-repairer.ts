@@ -16,7 +16,7 @@ import { PredastoreError, errorCodeOf, messageOf } from '../../base/core/errors.
 import type { WriteId } from '../../base/core/ids.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import type { WriteWatch } from '../../metadata/records/commits.ts';
-import { copyShard, rebuildShard, type ShardRebuild } from '../repair/rebuild-shard.ts';
+import { copyShard, rebuildShard, type OnWritten, type ShardRebuild } from '../repair/rebuild-shard.ts';
 import { moved as movedBlob, type ShardMove } from '../../storage/placement/shard-moves.ts';
 import { hasBytes } from '../../storage/placement/stripes.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
@@ -37,6 +37,7 @@ export interface ShardRepairRequest {
   readonly index: number;
   /** If true, every byte is read before the shard counts as intact. */
   readonly suspect: boolean;
+  readonly onWritten?: OnWritten | undefined;
 }
 
 /** A shard that this node should have. */
@@ -65,6 +66,8 @@ export interface ShardRepairTotals {
   readonly moved: number;
   readonly movedBytes: number;
 }
+
+type WantedShard = Pick<ShardRebuild, 'blob' | 'index' | 'onWritten'>;
 
 export class ShardRepairer {
   readonly #context: MaintenanceContext;
@@ -107,15 +110,15 @@ export class ShardRepairer {
    * Takes a shard over from another node: copies it, or rebuilds it if that node lacks it, and then updates
    * every record. The other node's copy becomes an orphan.
    */
-  async adopt(write: WriteId, move: ShardMove): Promise<ShardRepairOutcome> {
-    return this.#recordOne(await this.#stageMove(write, move));
+  async adopt(write: WriteId, move: ShardMove, onWritten?: OnWritten): Promise<ShardRepairOutcome> {
+    return this.#recordOne(await this.#stageMove(write, move, onWritten));
   }
 
   /** The first half of `repair` or `adopt`. The result must be passed to `record`. */
-  stage({ write, index, move }: Repair): Promise<StagedRepair> {
+  stage({ write, index, move }: Repair, onWritten?: OnWritten): Promise<StagedRepair> {
     return move === undefined
-      ? this.#stageRebuild({ write, index, suspect: false })
-      : this.#stageMove(write, move);
+      ? this.#stageRebuild({ write, index, suspect: false, onWritten })
+      : this.#stageMove(write, move, onWritten);
   }
 
   /**
@@ -193,14 +196,14 @@ export class ShardRepairer {
     }
   }
 
-  async #stageMove(write: WriteId, move: ShardMove): Promise<StagedRepair> {
+  async #stageMove(write: WriteId, move: ShardMove, onWritten?: OnWritten): Promise<StagedRepair> {
     const { metadata, ring } = this.#context;
     assert(move.to === this.#context.self, 'a node records only moves to itself');
     const blob = await this.#find(write, ({ nodes }) => nodes[move.index] === move.from);
     if (blob === undefined) return { write, outcome: 'void', isMove: true };
     const watch = metadata.objects.watchWrite(write);
     try {
-      await this.#takeIfAbsent(blob, move);
+      await this.#takeIfAbsent(blob, move, onWritten);
     } catch (error) {
       watch.end();
       throw error;
@@ -221,12 +224,13 @@ export class ShardRepairer {
     return running;
   }
 
-  #takeIfAbsent(blob: BlobRecord, move: ShardMove): Promise<void> {
+  #takeIfAbsent(blob: BlobRecord, move: ShardMove, onWritten?: OnWritten): Promise<void> {
     const key = { writeId: blob.write, index: move.index };
     return this.#exclusively(key, async () => {
       if ((await rowStateOf(this.#context.store, key)) === 'stored') return;
       const order = moveOrder(blob, move, this.#context.ring);
-      const movedBytes = await this.#asJob(order, blob, move.index, (work) => this.#take(work, move.from));
+      const shard = { blob, index: move.index, onWritten };
+      const movedBytes = await this.#asJob(order, shard, (work) => this.#take(work, move.from));
       const { moved, movedBytes: before } = this.#totals;
       this.#totals = { ...this.#totals, moved: moved + 1, movedBytes: before + movedBytes };
       this.#movedBytes.add(movedBytes);
@@ -234,15 +238,10 @@ export class ShardRepairer {
   }
 
   /** Runs `transfer` when the scheduler admits it. */
-  #asJob<T>(
-    order: WorkOrder,
-    blob: BlobRecord,
-    index: number,
-    transfer: (work: ShardRebuild) => Promise<T>,
-  ): Promise<T> {
+  #asJob<T>(order: WorkOrder, shard: WantedShard, transfer: (work: ShardRebuild) => Promise<T>): Promise<T> {
     const { scheduler, self: target } = this.#context;
     const signal = this.#stopping;
-    return scheduler.run({ ...order, signal }, (pace) => transfer({ blob, index, target, pace, signal }));
+    return scheduler.run({ ...order, signal }, (pace) => transfer({ ...shard, target, pace, signal }));
   }
 
   async #take(work: ShardRebuild, from: ShardMove['from']): Promise<number> {
@@ -296,12 +295,12 @@ export class ShardRepairer {
     }
   }
 
-  async #makeWhole({ write, index, suspect }: ShardRepairRequest): Promise<StagedRepair> {
+  async #makeWhole({ write, index, suspect, onWritten }: ShardRepairRequest): Promise<StagedRepair> {
     const isOurs = (blob: BlobRecord): boolean => blob.nodes[index] === this.#context.self;
     const blob = await this.#find(write, isOurs);
     if (blob === undefined || !hasBytes(blob, index)) return { write, outcome: 'void', isMove: false };
     const state = await this.#stateOf({ writeId: write, index }, suspect);
-    if (state !== 'whole') await this.#rebuild(blob, index, state);
+    if (state !== 'whole') await this.#rebuild({ blob, index, onWritten }, state);
     const correct = (named: BlobRecord): BlobRecord => (isOurs(named) ? withoutMissing(named, index) : named);
     return { write, outcome: state === 'whole' ? 'whole' : 'rebuilt', isMove: false, correct };
   }
@@ -334,7 +333,8 @@ export class ShardRepairer {
     });
   }
 
-  async #rebuild(blob: BlobRecord, index: number, state: 'absent' | 'damaged'): Promise<void> {
+  async #rebuild(shard: WantedShard, state: 'absent' | 'damaged'): Promise<void> {
+    const { blob, index } = shard;
     const { self, ring, logger } = this.#context;
     if (ring.members.has(self) && !ring.poolOf(blob).members.has(self))
       throw new PredastoreError(
@@ -342,7 +342,7 @@ export class ShardRepairer {
         `this node has no disk${kindPhrase(blob)}, so the shard waits for a node that has a free one`,
       );
     const order = rebuildOrder(blob, index, ring);
-    const rebuiltBytes = await this.#asJob(order, blob, index, (work) => this.#rebuildOrCopy(work));
+    const rebuiltBytes = await this.#asJob(order, shard, (work) => this.#rebuildOrCopy(work));
     logger.info('a shard was rebuilt', { write: blob.write, index, bytes: rebuiltBytes, was: state });
     this.#bytes.add(rebuiltBytes);
     const { rebuilt, rebuiltBytes: before } = this.#totals;

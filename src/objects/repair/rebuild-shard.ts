@@ -20,6 +20,9 @@ import type { TakeBytes } from '../../base/scheduler/work.ts';
 import type { ShardDescription, ShardUpload } from '../../storage/shards/shard-client.ts';
 import type { BlobContext } from '../object-context.ts';
 
+/** Called when the target has all bytes of a shard, and has yet to sync them. */
+export type OnWritten = (lengthBytes: number) => void;
+
 export interface ShardRebuild {
   /** The blob as recorded, which locates the other shards. */
   readonly blob: BlobRecord;
@@ -29,6 +32,7 @@ export interface ShardRebuild {
   /** Shards other than `index` that are known to be unusable. */
   readonly unusable?: readonly number[];
   readonly pace: TakeBytes;
+  readonly onWritten?: OnWritten | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -104,7 +108,7 @@ export async function copyShard(
 /** `send` writes the bytes. The shard replaces one that the target has, unless it is a copy of that one. */
 async function storeShard(
   { shards }: BlobContext,
-  { blob, index, target, from }: ShardRebuild & { readonly from?: NodeId },
+  { blob, index, target, from, onWritten }: ShardRebuild & { readonly from?: NodeId },
   { objectHash, record }: ShardDescription,
   send: (upload: ShardUpload) => Promise<void>,
 ): Promise<void> {
@@ -113,6 +117,7 @@ async function storeShard(
   const upload = await shards.put(target, from === target ? put : { ...put, replaces: true });
   try {
     await send(upload);
+    onWritten?.(lengthBytes);
     await upload.commit(record);
   } catch (error) {
     upload.abort(errorOf(error));
