@@ -11,6 +11,7 @@ import { StreamAdmin, type LateStreamSettings } from '../../net/bus/jetstream/st
 import { StreamClient } from '../../net/bus/jetstream/stream-client.ts';
 import { HANDED_OVER, type RelayedEvent } from '../../net/bus/shared/event-relay.ts';
 import type { RelayChoice } from '../../net/bus/shared/relay-choice.ts';
+import { StreamQueue } from '../../net/bus/stream-queue.ts';
 import type { ObjectEvent } from '../../contracts/messages.ts';
 import { EVENTS_AGE_MAX_MS, EVENTS_BYTES_MAX, METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
@@ -57,6 +58,7 @@ interface EventCopies {
 export class EventLog {
   readonly #connection: BusConnection;
   readonly #client: StreamClient;
+  readonly #queue: StreamQueue;
   readonly #loginBus: Bus | undefined;
   readonly #relays: RelayChoice | undefined;
   #toLogins: Promise<Bus> | undefined;
@@ -67,6 +69,7 @@ export class EventLog {
     this.#loginBus = loginBus;
     this.#connection = connection;
     this.#client = new StreamClient(connection, EVENT_STREAM);
+    this.#queue = new StreamQueue(connection);
   }
 
   /** Resolves when a quorum has stored the event, and rejects if that is not known. */
@@ -88,9 +91,11 @@ export class EventLog {
 
   async #append({ subject, messageId, document }: RelayedEvent, isHandedOver: boolean): Promise<void> {
     const message = { subject, messageId, payload: Buffer.from(document) };
-    const outcome = await this.#client.append(
-      isHandedOver ? { note: HANDED_OVER, ...message } : message,
-      METADATA_REQUEST_TIMEOUT_MS,
+    const outcome = await this.#queue.run(() =>
+      this.#client.append(
+        isHandedOver ? { note: HANDED_OVER, ...message } : message,
+        METADATA_REQUEST_TIMEOUT_MS,
+      ),
     );
     if (outcome.kind === 'stored') return;
     const reason = outcome.kind === 'unanswered' ? outcome.reason : outcome.kind;

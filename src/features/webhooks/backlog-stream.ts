@@ -15,6 +15,7 @@ import { countBySubject, deleteMessage } from '../../net/bus/jetstream/stream-me
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_REQUEST_TIMEOUT_MS as TIMEOUT_MS } from '../../base/core/limits.ts';
+import { StreamQueue } from '../../net/bus/stream-queue.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';
 import type { WebhookTable } from './webhook-records.ts';
 
@@ -86,6 +87,7 @@ export interface BacklogStreamParts {
 export class BacklogStream {
   readonly #parts: BacklogStreamParts;
   readonly #client: StreamClient;
+  readonly #queue: StreamQueue;
   #opening: Promise<unknown> | undefined;
   /** The sequence of the metadata stream that the view had reached at the last barrier. */
   #viewedTo = 0;
@@ -93,6 +95,7 @@ export class BacklogStream {
   constructor(parts: BacklogStreamParts) {
     this.#parts = parts;
     this.#client = new StreamClient(parts.connection, BACKLOG_STREAM);
+    this.#queue = new StreamQueue(parts.connection);
   }
 
   /** Creates the stream unless it exists. */
@@ -115,7 +118,7 @@ export class BacklogStream {
     };
     try {
       await (this.#opening ??= this.ensure());
-      const outcome = await this.#client.append(message, TIMEOUT_MS);
+      const outcome = await this.#queue.run(() => this.#client.append(message, TIMEOUT_MS));
       if (outcome.kind !== 'stored') throw unavailable('reason' in outcome ? outcome.reason : outcome.kind);
     } catch (error) {
       // The stream may have been deleted.
@@ -126,7 +129,7 @@ export class BacklogStream {
 
   /** The first event that matches, at or after `sequence`. */
   async first(filter: BacklogFilter, sequence = 1): Promise<LastMessage | undefined> {
-    return messageIn(await this.#client.next(subjectOf(filter), sequence, TIMEOUT_MS));
+    return messageIn(await this.#queue.run(() => this.#client.next(subjectOf(filter), sequence, TIMEOUT_MS)));
   }
 
   async last(filter: BacklogFilter): Promise<LastMessage | undefined> {
@@ -140,7 +143,7 @@ export class BacklogStream {
   }
 
   async remove(sequence: number): Promise<void> {
-    await deleteMessage(await this.#admin(), BACKLOG_STREAM, sequence);
+    await this.#queue.run(async () => deleteMessage(await this.#admin(), BACKLOG_STREAM, sequence));
   }
 
   /** Removes the events that match, up to and including `sequence`. */

@@ -145,7 +145,7 @@ export class BusConnection {
   watchdog: Pick<ServerWatchdog, 'moveOn'> | undefined;
   current: CurrentSocket | undefined;
   readonly #logger: Logger;
-  readonly #clock: Clock;
+  readonly clock: Clock;
   readonly #replyPrefixes: readonly string[] | undefined;
   readonly #pacing: Pacing | undefined;
   readonly #lostListeners = new Set<LostListener>();
@@ -163,7 +163,7 @@ export class BusConnection {
     const ownPrefix = this.login && inboxPrefixOf(loginOf(this.login.accessKeyId));
     this.inboxPrefix = options.inboxPrefix ?? ownPrefix ?? '_INBOX';
     this.#logger = options.logger;
-    this.#clock = options.clock;
+    this.clock = options.clock;
     this.#maxPayloadBytes = nats.info?.max_payload ?? DEFAULT_MAX_PAYLOAD_BYTES;
     this.closed = this.#watchClosed();
     supervise(this.#watchStatus(), options.logger, 'watching a NATS connection');
@@ -206,7 +206,7 @@ export class BusConnection {
     });
     const failure = (): Error => new PredastoreError('peer-unreachable', 'not connected to NATS');
     try {
-      await within(this.#clock, limitMs, reconnected, failure);
+      await within(this.clock, limitMs, reconnected, failure);
     } finally {
       this.#reconnectWaiters.delete(waiter);
     }
@@ -277,7 +277,7 @@ export class BusConnection {
     // The library's timer runs in real time. It only has to free the entry of a request that is never
     // answered.
     const reply = this.nats.request(subject, payload, { ...options, timeout: timeout + LAG_ALLOWANCE_MS });
-    return within(this.#clock, timeout, reply, timedOut);
+    return within(this.clock, timeout, reply, timedOut);
   }
 
   /** Resolves with the first reply, however many subscribers there are. Rejects if none arrives in time. */
@@ -298,7 +298,7 @@ export class BusConnection {
     }
     this.#closing = true;
     try {
-      if (this.#connected) await within(this.#clock, CLOSE_TIMEOUT_MS, this.nats.drain(), drainTooSlow);
+      if (this.#connected) await within(this.clock, CLOSE_TIMEOUT_MS, this.nats.drain(), drainTooSlow);
     } catch (error) {
       this.#logger.warn('a NATS connection was closed before it was drained', { reason: messageOf(error) });
     }

@@ -1,0 +1,47 @@
+// Many concurrent requests for events do not time out on a NATS server with a slow disk.
+
+import { afterEach, expect, jest, test } from '@jest/globals';
+import { within } from '../../../../src/base/platform/clock.ts';
+import { EventLog } from '../../../../src/features/events/event-log.ts';
+import { BacklogStream } from '../../../../src/features/webhooks/backlog-stream.ts';
+import { StreamAdmin } from '../../../../src/net/bus/jetstream/stream-admin.ts';
+import { StreamQueue } from '../../../../src/net/bus/stream-queue.ts';
+import { TestClock } from '../../../support/test-clock.ts';
+
+const SYNC_MS = 100;
+const REQUESTS = 64;
+const EVENT = { account: '1', sequence: 0, orderedBy: '', document: {} };
+
+afterEach(() => jest.restoreAllMocks());
+
+test.each([
+  ['publications', ({ log }) => log.publish(EVENT)],
+  ['appends to the backlog', ({ backlog }) => backlog.append(EVENT)],
+  ['reads of the backlog', ({ backlog }) => backlog.first({})],
+  ['removals from the backlog', ({ backlog }) => backlog.remove(1)],
+])('concurrent %s succeed on a server that takes one sync for each', async (_name, send) => {
+  const clock = new TestClock();
+  let seq = 0;
+  const request = () => {
+    seq += 1;
+    const data = Buffer.from(JSON.stringify({ seq, message: { seq } }));
+    const reply = clock.sleep(seq * SYNC_MS - clock.monotonicMs()).then(() => ({ data }));
+    return within(clock, 2_000, reply, () => new Error('timeout'));
+  };
+  const admin = { ensureLike: async () => undefined, manager: { streams: { deleteMessage: request } } };
+  jest.spyOn(StreamAdmin, 'open').mockResolvedValue(admin);
+  const connection = { request, clock, nats: { info: {} }, outbox: { turn: () => undefined } };
+  const backlog = new BacklogStream({ connection, table: { get: () => ({ id: 'hook' }) } });
+  const log = new EventLog(connection);
+  const all = Promise.allSettled(Array.from({ length: REQUESTS }, () => send({ log, backlog })));
+  await clock.advance(REQUESTS * SYNC_MS);
+  expect((await all).filter(({ status }) => status === 'rejected').length).toBe(0);
+  expect(seq).toBe(REQUESTS);
+});
+
+test('a cluster gets all requests at once', () => {
+  const queue = new StreamQueue({ clock: new TestClock(), nats: { info: { cluster: 'three' } } });
+  const request = jest.fn(() => new Promise(() => undefined));
+  for (let n = 0; n < REQUESTS; n += 1) void queue.run(request);
+  expect(request).toHaveBeenCalledTimes(REQUESTS);
+});
