@@ -12,10 +12,12 @@ import { TestClock } from '../../../support/test-clock.ts';
 import {
   MASTER_KEY,
   bytesOf,
+  hashOf,
   inTemporaryDirectory,
   keyOf,
   load,
   openStore,
+  recordOf,
   store,
   storedBytesOf,
 } from '../../../support/segment-stores.ts';
@@ -175,4 +177,18 @@ test('a store that is closed has all shards in its index, also after a full segm
     const tables = openLmdbTables(join(await killed(), 'index'));
     expect([...tables.shards.keys(undefined)]).toHaveLength(2);
     await tables.close();
+  }));
+
+test('a rebuilt shard waits for the index only if it replaces a row', () =>
+  withStore({}, async ({ shards, index, killed }) => {
+    const rebuild = async (key) => {
+      const writer = await shards.append({ key, objectHash: hashOf(key), lengthBytes: 100, replaces: true });
+      await writer.write(bytesOf(key, 100));
+      await writer.commit(recordOf(key));
+    };
+    await rebuild(keyOf(0));
+    expect(index.writes).toBe(1);
+    await rebuild(keyOf(1));
+    expect(index.writes).toBe(1);
+    expect(await numbersIn(await killed())).toEqual([0, 1]);
   }));
