@@ -11,7 +11,7 @@
 // that hangs or fails defers nothing.
 
 import { sumOf } from '../../base/core/amounts.ts';
-import { MIB } from '../../base/core/limits.ts';
+import { KIB, MIB } from '../../base/core/limits.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import { TimeSlice } from '../../base/platform/steps.ts';
@@ -23,6 +23,8 @@ import type { Repair, ShardRepairer, StagedRepair } from './shard-repairer.ts';
 const QUEUED_MAX = 64;
 /** Limits the repairs that finish without a worker. A client's write may have to sync their bytes too. */
 const FINISHING_MAX = { shards: 32, bytes: 4 * MIB };
+/** A longer shard keeps its worker. It would share few syncs, and would delay clients. */
+const SMALL_SHARD_BYTES_MAX = 512 * KIB;
 /** Far less than the grace after which a copied shard that no record names is collected. */
 const RECORD_AFTER_MS = 5_000;
 /** Where recording is slow, because an object has many copies, it waits this many times its own duration. */
@@ -114,6 +116,7 @@ export class RepairBatch<Item extends BatchedRepair> {
     const release = await workers.acquire();
     try {
       await this.#run(repair, (lengthBytes) => {
+        if (lengthBytes > SMALL_SHARD_BYTES_MAX) return;
         const bytes = sumOf([lengthBytes, ...this.#finishing.values()], (length) => length);
         if (this.#finishing.size >= FINISHING_MAX.shards || bytes > FINISHING_MAX.bytes) return;
         this.#finishing.set(repair, lengthBytes);

@@ -87,6 +87,6 @@ test('small shards share their syncs, and need no transaction of the index', asy
 });
 
 test('a large shard keeps its worker until it is durable', async () => {
-  const counts = await inTemporaryDirectory((directory) => rebuild(directory, 4, 9 * MIB));
+  const counts = await inTemporaryDirectory((directory) => rebuild(directory, 8, 2 * MIB));
   expect(counts.unsyncedMax).toBeLessThanOrEqual(WORKERS);
 });
