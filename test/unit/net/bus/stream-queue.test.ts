@@ -45,3 +45,26 @@ test('a cluster gets all requests at once', () => {
   for (let n = 0; n < REQUESTS; n += 1) void queue.run(request);
   expect(request).toHaveBeenCalledTimes(REQUESTS);
 });
+
+test.each([
+  ['a slow server gets few requests at once', SYNC_MS, 8],
+  ['a fast server gets all requests at once', 1, REQUESTS],
+])('%s', async (_title, syncMs, expected) => {
+  const clock = new TestClock();
+  const queue = new StreamQueue({ clock, nats: { info: {} } });
+  for (let round = 0; round < 100; round += 1) await queue.run(async () => clock.skip(syncMs));
+  const request = jest.fn(() => new Promise(() => undefined));
+  for (let n = 0; n < REQUESTS; n += 1) void queue.run(request);
+  await clock.advance(0);
+  expect(request).toHaveBeenCalledTimes(expected);
+});
+
+test('a request whose turn comes too late is not sent', async () => {
+  const clock = new TestClock();
+  const queue = new StreamQueue({ clock, nats: { info: {} } });
+  const request = jest.fn(() => clock.sleep(31_000));
+  const all = Promise.allSettled(Array.from({ length: 9 }, () => queue.run(request)));
+  await clock.advance(62_000);
+  expect((await all).at(-1).reason).toMatchObject({ code: 'overloaded' });
+  expect(request).toHaveBeenCalledTimes(8);
+});
