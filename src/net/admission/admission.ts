@@ -136,10 +136,10 @@ export class Admission {
   };
 
   /** Waits until the request may run, or fails with `overloaded`. Anonymous callers share one account. */
-  admit(accountId: string | undefined, signal?: AbortSignal): MaybePromise<AdmittedRequest> {
+  admit(accountId: string | undefined, signal?: AbortSignal, isRead = false): MaybePromise<AdmittedRequest> {
     if (this.#options.pressure() !== undefined && !this.#isSpared(accountId)) throw this.#refuse('pressure');
     const claimant = { account: accountId ?? '', signal };
-    const slot = this.#slots.take(claimant);
+    const slot = this.#slots.take(claimant, isRead);
     this.#scheduleSample();
     const reads = accountId === SYSTEM_ACCOUNT ? this.#systemReads : this.#tenantReads;
     return whenResolved(slot, (taken) => new RunningRequest(claimant, taken, this.#budgets, reads));

@@ -9,6 +9,9 @@
 // for each portion of its body, from a pool of half the size, so that small requests never wait behind
 // transfers.
 //
+// Reads and changes have separate slots. A change keeps its slot while it waits for a disk, so these slots
+// bound the commit queue, and on a slow disk they may all be taken while the node has time for reads.
+//
 // Invariant: the limit never applies to the system account, nor to a tenant that is alone on the node.
 
 import {
@@ -35,6 +38,11 @@ export interface Slot {
   nextTurn(): Promise<unknown> | undefined;
 }
 
+interface Pool {
+  readonly slots: Shares;
+  readonly queue: FairQueue;
+}
+
 interface Policy {
   readonly utilizationTarget: number;
   readonly limitMin: number;
@@ -55,11 +63,12 @@ const DECREASE_FACTOR = 0.7;
 
 export class RequestSlots {
   readonly #options: RequestSlotsOptions;
-  readonly #slots = new Shares(OPERATIONS_RUNNING_MAX);
-  readonly #queue: FairQueue;
+  readonly #reads: Pool;
+  readonly #changes: Pool;
   readonly #transfers: FairQueue;
   readonly #requestTurns = new Turns(REQUEST_TURN_TICKS);
   readonly #transferTurns = new Turns(TRANSFER_TURN_TICKS);
+  #lastTurnOf: Shares | undefined;
   #lastTenant: string | undefined;
   #systemSeenMs = -Infinity;
   #otherTenantSeenMs = -Infinity;
@@ -69,11 +78,16 @@ export class RequestSlots {
 
   constructor(options: RequestSlotsOptions) {
     this.#options = options;
-    this.#queue = new FairQueue({
-      ...options,
-      lengthMax: OPERATIONS_WAITING_MAX,
-      waitMaxMs: OPERATION_WAIT_MAX_MS,
+    const newPool = (): Pool => ({
+      slots: new Shares(OPERATIONS_RUNNING_MAX),
+      queue: new FairQueue({
+        ...options,
+        lengthMax: OPERATIONS_WAITING_MAX,
+        waitMaxMs: OPERATION_WAIT_MAX_MS,
+      }),
     });
+    this.#reads = newPool();
+    this.#changes = newPool();
     this.#transfers = new FairQueue({
       clock: options.clock,
       lengthMax: OPERATIONS_WAITING_MAX,
@@ -82,11 +96,11 @@ export class RequestSlots {
   }
 
   get running(): number {
-    return this.#slots.used;
+    return this.#reads.slots.used + this.#changes.slots.used;
   }
 
   get waiting(): number {
-    return this.#queue.length + this.#transfers.length;
+    return this.#reads.queue.length + this.#changes.queue.length + this.#transfers.length;
   }
 
   get isLimited(): boolean {
@@ -97,19 +111,20 @@ export class RequestSlots {
     return Math.min(this.#limit, OPERATIONS_RUNNING_MAX);
   }
 
-  take(claimant: Claimant): Slot | Promise<Slot> {
+  take(claimant: Claimant, isRead: boolean): Slot | Promise<Slot> {
     this.#noteArrival(claimant.account);
-    return this.#queue.take(claimant, () => this.#tryTake(claimant));
+    const { slots, queue } = isRead ? this.#reads : this.#changes;
+    return queue.take(claimant, () => this.#tryTake(claimant, slots));
   }
 
-  #tryTake(claimant: Claimant): Slot | undefined {
+  #tryTake(claimant: Claimant, slots: Shares): Slot | undefined {
     const { account } = claimant;
     const isTenant = account !== SYSTEM_ACCOUNT;
     let end: (() => void) | undefined;
     const tryTurn = (turns: Turns, limit: number): boolean => (end = turns.tryBegin(limit)) !== undefined;
-    if (!this.#slots.fits(account, 1) || (isTenant && !tryTurn(this.#requestTurns, this.#limit)))
-      return undefined;
-    this.#slots.add(account, 1);
+    if (!slots.fits(account, 1) || (isTenant && !tryTurn(this.#requestTurns, this.#limit))) return undefined;
+    slots.add(account, 1);
+    if (isTenant) this.#lastTurnOf = slots;
     let isHeld = true;
     const endTurn = (): void => {
       if (end === undefined) return;
@@ -122,7 +137,7 @@ export class RequestSlots {
       release: () => {
         if (!isHeld) return;
         isHeld = false;
-        this.#slots.add(account, -1);
+        slots.add(account, -1);
         this.#serve();
       },
       nextTurn: () => {
@@ -137,7 +152,10 @@ export class RequestSlots {
   }
 
   #serve(): void {
-    this.#queue.serve();
+    // Both queues wait for the same turns, so the one that did not get the last turn goes first.
+    if (this.#lastTurnOf === this.#reads.slots) this.#changes.queue.serve();
+    this.#reads.queue.serve();
+    this.#changes.queue.serve();
     this.#transfers.serve();
   }
 

@@ -40,7 +40,7 @@ export function permitFor(
   signal?: AbortSignal,
 ): MaybePromise<Permit> {
   if (isAdminOperation(operation)) return operators.acquire().then((end) => ({ end }));
-  return whenResolved(admission.admit(accountId, signal), (request) => ({
+  return whenResolved(admission.admit(accountId, signal, operation.description.readOnly), (request) => ({
     admission: request,
     end: () => request.end(),
   }));

@@ -165,7 +165,7 @@ export class SharedSystem {
       bus,
       metrics,
       operations: service.operations.filter(isServedOnSharedSystem),
-      admission: { admit: (_account, signal) => admission.admit(SHARED_NATS_CLAIMANT, signal) },
+      admission: { admit: (_account, ...rest) => admission.admit(SHARED_NATS_CLAIMANT, ...rest) },
       generalSubjectsOnly: true,
       held: new HeldRequests(refused),
     });

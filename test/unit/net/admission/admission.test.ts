@@ -56,6 +56,32 @@ describe('request slots', () => {
     expect(admission.recentRefusal).toContain('slot');
   });
 
+  test.each(['a', SYSTEM_ACCOUNT])(
+    'a read of account %s does not wait behind its changes',
+    async (account) => {
+      const { clock, admission } = setUp();
+      const changes = many(512, async () => admission.admit(account));
+      const read = many(1, async () => admission.admit(account, undefined, true));
+      await clock.advance(0);
+      expect(changes.admitted.length).toBeLessThanOrEqual(OPERATIONS_RUNNING_MAX);
+      expect(read.admitted).toHaveLength(1);
+    },
+  );
+
+  test.each([true, false])(
+    'a flood (reads: %s) leaves turns for the other kind of request',
+    async (isRead) => {
+      const { clock, admission } = setUp({ utilizationMeter: () => () => 1 });
+      (await admission.admit(SYSTEM_ACCOUNT)).end();
+      const flood = many(100, async () => admission.admit('a', undefined, isRead));
+      const other = many(1, async () => admission.admit('b', undefined, !isRead));
+      await clock.advance(0);
+      flood.admitted[0].end();
+      await clock.advance(0);
+      expect(other.admitted).toHaveLength(1);
+    },
+  );
+
   test('beside the system account, tenants take turns and run as many as keep the loop mostly idle', async () => {
     let utilization = 1;
     const { clock, admission } = setUp({ utilizationMeter: () => () => utilization });
