@@ -46,12 +46,11 @@ export function observeLoad({ scheduler, objects, ring, statuses }: LoadParts): 
   const peers = new Map<NodeId, Peer>();
   const refresh = async (id: NodeId, peer: Peer): Promise<void> => {
     peer.isAsking = true;
-    const askedMs = clock.monotonicMs();
     const report = await statuses.of(id, PEER_REPORT_MS / 2).finally(() => {
       peer.isAsking = false;
       peer.reportedMs = clock.monotonicMs();
     });
-    peer.load = loadIn(report ?? {}, askedMs);
+    peer.load = loadIn(report ?? {});
   };
   const loadOfPeer = (id: NodeId): Load => {
     const peer = peers.get(id) ?? { isAsking: false, reportedMs: -Infinity, load: UNKNOWN };
@@ -66,10 +65,6 @@ export function observeLoad({ scheduler, objects, ring, statuses }: LoadParts): 
       scope === 'node' ? [] : [...ring.members.keys()].filter((id) => id !== self).map(loadOfPeer);
     return {
       smallRequestAgeMs: Math.min(bodyTurns.shortBodyAgeMs, ...loads.map((load) => load.smallRequestAgeMs)),
-      lastSmallRequestMs: Math.max(
-        clock.monotonicMs() - bodyTurns.shortBodyAgeMs,
-        ...loads.map((load) => load.lastSmallRequestMs ?? -Infinity),
-      ),
       isRebuildingElsewhere: loads.some((load) => load.isRebuildingElsewhere),
     };
   };
@@ -83,11 +78,10 @@ export function observeLoad({ scheduler, objects, ring, statuses }: LoadParts): 
 }
 
 /** Earlier releases report no age. */
-function loadIn(report: LoadFields, askedMs: number): Load {
+function loadIn(report: LoadFields): Load {
   const ageMs = report.serves_small_requests === true ? (report.small_request_age_ms ?? 0) : Infinity;
   return {
     smallRequestAgeMs: ageMs,
-    lastSmallRequestMs: askedMs - ageMs,
     isRebuildingElsewhere: report.rebuilds_shards === true,
   };
 }

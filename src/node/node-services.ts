@@ -230,7 +230,7 @@ export class NodeServices {
     const kmsSecrets = features.started(startKms).keyService;
     const stored = { config, self, metadata, shards, ring, kmsSecrets, load };
     const room = new WriteRoom({ ...this.#runtime, config, ring, statuses: this.statuses });
-    const objects = await startObjects(this.#parts, { ...stored, room, time, scheduler }, this.#runtime);
+    const objects = await startObjects(this.#parts, { ...stored, room, time }, this.#runtime);
     const stores = createStores(objects);
     await withStartupRetry(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
     const accessLog = features.started(startAccessLog);

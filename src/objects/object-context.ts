@@ -7,7 +7,6 @@ import type { KmsSecrets } from './customer-key.ts';
 import type { MetadataStore } from '../metadata/metadata-store.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
-import type { Scheduler } from '../base/scheduler/scheduler.ts';
 import type { ErasureCode } from '../storage/shards/erasure/reed-solomon.ts';
 import type { ShardClient } from '../storage/shards/shard-client.ts';
 import type { PlacementRing } from '../storage/placement/pool.ts';
@@ -24,8 +23,6 @@ export interface ObjectContext extends BlobContext {
   readonly time: TrustedTime;
   /** Absent: no node has read leases. */
   readonly holds?: Pick<ChangeHolds, 'wait'>;
-  /** Absent: bulk deletions do not yield to other requests. */
-  readonly scheduler?: Pick<Scheduler, 'load'>;
   readonly turns: KeyLocks;
   readonly bodyTurns: BodyTurns;
   readonly kmsSecrets: KmsSecrets;

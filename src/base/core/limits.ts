@@ -57,8 +57,8 @@ export const LIST_PAGE_BYTES_MAX = 768 * KIB;
 export const DELETIONS_PER_REQUEST_MAX = 1000;
 /** This many deletions at once hide latency without starving other requests, even if they share no syncs. */
 export const CONCURRENT_DELETIONS_MAX = 16;
-/** The deletions of DeleteObjects and lifecycle rules that a node runs at once if they share syncs. */
-export const BULK_DELETIONS_MAX = 128;
+/** The deletions of DeleteObjects and lifecycle rules that a node runs at once. They fill one batch. */
+export const BULK_DELETIONS_MAX = 500;
 /** AWS: part numbers of an upload, and therefore its parts. */
 export const MULTIPART_PARTS_MAX = 10_000;
 /** AWS: every part but the last one has at least this. */
@@ -181,7 +181,8 @@ export const STREAM_WINDOW_CHUNKS = 32;
 export const STREAMS_PER_CONNECTION_MAX = 384;
 
 /**
- * Request slots of one node. Long transfers give theirs back and reserve memory instead (src/net/admission/).
+ * Request slots of one node, for reads and for changes each. Long transfers give theirs back and reserve
+ * memory instead (src/net/admission/).
  */
 export const OPERATIONS_RUNNING_MAX = 256;
 /** Operations of one node that wait for a slot; further ones get SlowDown. */

@@ -12,50 +12,32 @@ export class AdaptiveLimit {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #min: number;
   readonly #max: number;
-  readonly #slowMs: number;
   readonly #waiting: (() => void)[] = [];
   #limit: number;
   #running = 0;
 
   /** The limit starts at `min`. Each quick write raises it by one, and each slow one lowers it. */
-  constructor(clock: Pick<Clock, 'monotonicMs'>, min: number, max: number, slowMs = SLOW_MS) {
+  constructor(clock: Pick<Clock, 'monotonicMs'>, min: number, max: number) {
     this.#clock = clock;
     this.#min = min;
     this.#max = max;
-    this.#slowMs = slowMs;
     this.#limit = min;
   }
 
   async run(work: () => Promise<void>): Promise<void> {
-    const release = await this.acquire();
-    try {
-      await work();
-    } finally {
-      release(true);
-    }
-  }
-
-  /**
-   * Waits for a slot, in order of arrival. Call the result once to release it. Work that wrote nothing is
-   * quick on any disk, so it does not raise the limit.
-   */
-  async acquire(): Promise<(hasWritten: boolean) => void> {
     await new Promise<void>((resolve) => {
       this.#waiting.push(resolve);
       this.#admit();
     });
     const startedMs = this.#clock.monotonicMs();
-    return (hasWritten) => {
-      const step = this.#clock.monotonicMs() - startedMs < this.#slowMs ? Number(hasWritten) : -1;
+    try {
+      await work();
+    } finally {
+      const step = this.#clock.monotonicMs() - startedMs < SLOW_MS ? 1 : -1;
       this.#limit = Math.min(this.#max, Math.max(this.#min, this.#limit + step));
       this.#running -= 1;
       this.#admit();
-    };
-  }
-
-  /** Returns to the lowest limit. Work that is running continues. */
-  reset(): void {
-    this.#limit = this.#min;
+    }
   }
 
   #admit(): void {

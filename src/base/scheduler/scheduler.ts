@@ -38,8 +38,6 @@ interface SchedulerParts {
 export interface Load {
   /** The time since the last small request of a client. */
   readonly smallRequestAgeMs: number;
-  /** The monotonic time of the last one that is known. Unlike the age, it allows for the age of a report. */
-  readonly lastSmallRequestMs?: number;
   /** Another node rebuilds shards, for which it reads from this one. */
   readonly isRebuildingElsewhere: boolean;
 }

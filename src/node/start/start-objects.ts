@@ -33,7 +33,6 @@ export interface ObjectsPlan {
   readonly kmsSecrets: KmsSecrets;
   readonly time: ObjectContext['time'];
   readonly room: NonNullable<ObjectContext['room']>;
-  readonly scheduler: NonNullable<ObjectContext['scheduler']>;
 }
 
 export type Stores = Readonly<ReturnType<typeof createStores>>;
@@ -55,7 +54,7 @@ export async function startObjects(
 }
 
 function createObjectContext(
-  { config, self, metadata, shards, ring, kmsSecrets, room, time, scheduler }: ObjectsPlan,
+  { config, self, metadata, shards, ring, kmsSecrets, room, time }: ObjectsPlan,
   runtime: Runtime,
 ): ObjectContext {
   const { clock, random } = runtime;
@@ -65,7 +64,6 @@ function createObjectContext(
     rules: config,
     ring,
     holds: metadata.leases.holds,
-    scheduler,
     turns: new KeyLocks(),
     kmsSecrets,
     room,

@@ -2,9 +2,8 @@
 //
 // Concurrent deletions share read barriers and one atomic batch (metadata/log/commit-queue.ts).
 //
-// Other requests wait behind the running deletions, so the limit stays at its minimum while clients send
-// small requests. Only those that begin during deletions count, so that a caller that first writes and then
-// deletes gets the full rate.
+// The deletions of a batch take tens of milliseconds of CPU time, so only a few begin in each turn of the
+// event loop, and other requests run in between.
 //
 // Invariants:
 //   1. A deletion waits before it reads anything, so no decision ages and no deadline runs in the queue.
@@ -19,40 +18,20 @@
 import { ContentionError, errorCodeOf } from '../../base/core/errors.ts';
 import { BULK_DELETIONS_MAX, CONCURRENT_DELETIONS_MAX } from '../../base/core/limits.ts';
 import { getOrCreate } from '../../base/core/maps.ts';
-import { AdaptiveLimit } from '../../base/platform/adaptive-limit.ts';
+import { nextTurn } from '../../base/platform/clock.ts';
 import { KeyLocks } from '../../base/platform/key-locks.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
-import { CLIENTS_ACTIVE_MS } from '../../base/scheduler/tuning.ts';
-import type { ObjectContext } from '../object-context.ts';
 import type { BulkOperation, RemoveOutcome, RemoveRequest } from '../object-store.ts';
 
-/** A limit can double before it meets a slow deletion. That is still half of a commit's timeout. */
-const SLOW_MS = 500;
-/** An earlier report of another node could show only requests from before the deletions. */
-const ASK_PEERS_AFTER_MS = 100;
-/** Deletions count as running across such a gap, because a whole group can end before the next begins. */
-const GAP_MS_MAX = 100;
-
-type Parts = Pick<ObjectContext, 'clock' | 'scheduler'>;
-
 export class BulkDeletions {
-  readonly #parts: Parts;
-  readonly #limit: AdaptiveLimit;
+  readonly #slots = new Limiter(BULK_DELETIONS_MAX, Infinity);
   readonly #targets = new KeyLocks();
   readonly #operations = new KeyLocks();
   readonly #accounts = new KeyLocks();
   /** A key has an entry only while deletions of it run or wait. */
   readonly #keys = new Map<string, Limiter>();
   readonly #outages = new WeakMap<BulkOperation, unknown>();
-  #busySinceMs = 0;
-  #endedMs = -Infinity;
-  #yieldUntilMs = -Infinity;
-
-  constructor(parts: Parts) {
-    const { clock } = parts;
-    this.#parts = parts;
-    this.#limit = new AdaptiveLimit(clock, CONCURRENT_DELETIONS_MAX, BULK_DELETIONS_MAX, SLOW_MS);
-  }
+  #begun = 0;
 
   /** A request without `bulk` runs at once. */
   run(request: RemoveRequest, remove: () => Promise<RemoveOutcome>): Promise<RemoveOutcome> {
@@ -64,17 +43,11 @@ export class BulkDeletions {
   }
 
   async #withinKeyLimit(key: string, remove: () => Promise<RemoveOutcome>): Promise<RemoveOutcome> {
-    const { clock } = this.#parts;
-    if (this.#keys.size === 0 && clock.monotonicMs() - this.#endedMs > GAP_MS_MAX)
-      this.#busySinceMs = clock.monotonicMs();
     const versions = getOrCreate(this.#keys, key, () => new Limiter(CONCURRENT_DELETIONS_MAX, Infinity));
-    const release = await versions.acquire();
     try {
-      return await remove();
+      return await versions.run(remove);
     } finally {
-      release();
-      this.#endedMs = clock.monotonicMs();
-      if (versions.busy === 0) this.#keys.delete(key);
+      if (versions.busy === 0 && this.#keys.get(key) === versions) this.#keys.delete(key);
     }
   }
 
@@ -84,37 +57,27 @@ export class BulkDeletions {
     remove: () => Promise<RemoveOutcome>,
   ): Promise<RemoveOutcome> {
     const release = await this.#acquire(account, bulk);
-    let outcome: RemoveOutcome | undefined;
     try {
       bulk.signal?.throwIfAborted();
       if (this.#outages.has(bulk)) throw this.#outages.get(bulk);
-      outcome = await remove();
-      return outcome;
+      return await remove();
     } catch (error) {
       if (errorCodeOf(error) === 'metadata-unavailable' && !(error instanceof ContentionError))
         this.#outages.set(bulk, error);
       throw error;
     } finally {
-      const yields = this.#checkForClients();
-      if (yields) this.#limit.reset();
-      release(!yields && outcome?.kind === 'removed');
+      release();
     }
   }
 
-  /** Whether a small request has recently begun while deletions were running. */
-  #checkForClients(): boolean {
-    const { clock, scheduler } = this.#parts;
-    const nowMs = clock.monotonicMs();
-    const scope = nowMs - this.#busySinceMs < ASK_PEERS_AFTER_MS ? 'node' : 'cluster';
-    const requestMs = scheduler?.load(scope).lastSmallRequestMs ?? -Infinity;
-    if (requestMs > this.#busySinceMs) this.#yieldUntilMs = requestMs + CLIENTS_ACTIVE_MS;
-    return nowMs < this.#yieldUntilMs;
-  }
-
-  #acquire(account: string, { id, signal }: BulkOperation): ReturnType<AdaptiveLimit['acquire']> {
+  #acquire(account: string, { id, signal }: BulkOperation): Promise<() => void> {
     return this.#operations.run([`${account}\0${id}`], () => {
       signal?.throwIfAborted();
-      return this.#accounts.run([account], () => this.#limit.acquire());
+      return this.#accounts.run([account], async () => {
+        this.#begun += 1;
+        if (this.#begun % CONCURRENT_DELETIONS_MAX === 0) await nextTurn();
+        return this.#slots.acquire();
+      });
     });
   }
 }

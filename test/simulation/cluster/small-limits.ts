@@ -105,7 +105,6 @@ const SMALL_PAGES: Constants = {
   },
   'metadata/view/view-batch.ts': { BLOBS_PER_TRANSACTION: 16 },
   'objects/buckets/stored-buckets.ts': { UPLOADS_PAGE: 1 },
-  'objects/commit/bulk-deletions.ts': { ASK_PEERS_AFTER_MS: 5 },
   'objects/maintenance/lifecycle-bucket.ts': { PAGE_ROWS: 3 },
   'objects/maintenance/lost/find-unreadable.ts': { PAGE_RECORDS: 16 },
   'objects/maintenance/orphans.ts': { PAGE_KEYS: 16, DELETE_KEYS: 4 },

@@ -4,7 +4,6 @@ import { setImmediate } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
 import { PredastoreError } from '../../../src/base/core/errors.ts';
 import { Throttle } from '../../../src/base/platform/throttle.ts';
-import { observeLoad } from '../../../src/cluster/background-load.ts';
 import { AWS_CALENDAR } from '../../../src/objects/expiry.ts';
 import { BucketWalk } from '../../../src/objects/maintenance/lifecycle-bucket.ts';
 import { someBucket, someObject } from '../../support/sample-records.ts';
@@ -17,6 +16,10 @@ import { TestClock } from '../../support/test-clock.ts';
 const keysOf = (prefix, length) => Array.from({ length }, (_, at) => `${prefix}${at}`);
 const sizesOf = (rounds) => rounds.map(({ length }) => length);
 
+async function passTurns() {
+  for (let turn = 0; turn < 100; turn += 1) await setImmediate();
+}
+
 /** A node on which every key exists unless it begins with `absent`. Lookups wait for the next round. */
 async function startNode() {
   const clock = new TestClock();
@@ -28,41 +31,25 @@ async function startNode() {
     get: ({ key }) => new Promise((resolve) => waiting.push({ key, resolve })),
     remove: async () => ({ kind: 'committed', revision: 2 }),
   });
-  const scheduler = unlimitedScheduler(clock);
-  const peer = { requestMs: -Infinity, questions: 0 };
-  const of = async () => {
-    peer.questions += 1;
-    return { serves_small_requests: true, small_request_age_ms: clock.monotonicMs() - peer.requestMs };
-  };
-  observeLoad({ scheduler, objects: stores.context, ring: stores.context.ring, statuses: { of } });
-  Object.assign(stores.context, { scheduler });
   const ask = (Objects) => service.ask('DeleteObjects', { Bucket: 'photos', Delete: { Objects } });
   return {
     clock,
-    peer,
     waiting,
     metadata: stores.metadata,
     showAllInView: () => Object.assign(stores.metadata.objects, { peek: () => found }),
-    smallRequestOn: {
-      'this node': () => stores.context.bodyTurns.begin(4096),
-      'another node': () => (peer.requestMs = clock.monotonicMs()),
-    },
     deleteKeys: (keys) => ask(keys.map((Key) => ({ Key }))),
     remove: (account, key, bulk, versionId?) =>
       stores.objects.remove({ bucket: { ...stores.bucket, account }, key, conditions: {}, bulk, versionId }),
-    /** Returns the keys of each round. `durationMs` receives their number. */
-    async rounds(durationMs = (_count) => 10) {
+    /** Returns the keys of each round. */
+    async rounds() {
       const rounds = [];
-      for (let idle = 0; idle < 50; idle += 1) {
-        await setImmediate();
-        if (waiting.length === 0) continue;
-        idle = 0;
+      for (;;) {
+        await passTurns();
+        if (waiting.length === 0) return rounds;
         rounds.push(waiting.map(({ key }) => key));
-        clock.skip(durationMs(waiting.length));
         for (const { key, resolve } of waiting.splice(0))
           resolve(key.startsWith('absent') ? undefined : found);
       }
-      return rounds;
     },
   };
 }
@@ -75,28 +62,25 @@ test('a key in the view needs a read barrier of its own only if the request repe
   expect((await deleting).result.Deleted).toHaveLength(101);
 });
 
-test('1,000 keys take ten rounds', async () => {
+test('all requests together run one batch of deletions at once', async () => {
   const node = await startNode();
-  const deleting = node.deleteKeys(keysOf('k', 1000));
-  expect(sizesOf(await node.rounds())).toEqual([16, 32, 64, 128, 128, 128, 128, 128, 128, 120]);
-  expect((await deleting).result.Deleted).toHaveLength(1000);
+  const requests = ['a', 'b'].map((name) => node.deleteKeys(keysOf(name, 600)));
+  expect(sizesOf(await node.rounds())).toEqual([500, 500, 200]);
+  for (const { result } of await Promise.all(requests)) expect(result.Deleted).toHaveLength(600);
 });
 
-test.each([
-  ['fast disks', 128, {}],
-  ['slow disks', 32, { eachMs: 20 }],
-  ['keys that need no commit', 16, { prefix: 'absent' }],
-])('with %s, all requests together run %i deletions at once', async (_, most, state) => {
-  const { prefix = 'k', eachMs = 0 } = state;
+test('other requests run while a batch of deletions begins', async () => {
   const node = await startNode();
-  const requests = ['a', 'b', 'c'].map((name) => node.deleteKeys(keysOf(prefix + name, 150)));
-  expect(Math.max(...sizesOf(await node.rounds((count) => count * eachMs)))).toBe(most);
-  for (const { result } of await Promise.all(requests)) expect(result.Deleted).toHaveLength(150);
+  const deleting = node.deleteKeys(keysOf('k', 500));
+  for (let begun = 0; begun < 500; begun = node.waiting.length) {
+    await setImmediate();
+    expect(node.waiting.length - begun).toBeLessThanOrEqual(32);
+  }
+  await Promise.all([deleting, node.rounds()]);
 });
 
 test('a repeated key takes one slot, and the versions of one key take 16', async () => {
   const node = await startNode();
-  await Promise.all([node.deleteKeys(keysOf('k', 128)), node.rounds()]);
   const [, rounds] = await Promise.all([node.deleteKeys(['a', 'a', 'a', 'b']), node.rounds()]);
   expect(rounds).toEqual([['a', 'b'], ['a'], ['a']]);
   const expire = (id) => node.remove('one', 'a', { id: 'lifecycle' }, id.padStart(32, '0'));
@@ -105,43 +89,11 @@ test('a repeated key takes one slot, and the versions of one key take 16', async
   expect(first.toSorted()).toEqual([...Array(16).fill('a'), 'b']);
 });
 
-test.each([
-  ['this node', 16, 128],
-  ['another node', 16, 128],
-])('beside small requests on %s, %i deletions run instead of %i', async (where, few, many) => {
-  const node = await startNode();
-  const sizesWith = async (request) => {
-    const deleting = node.deleteKeys(keysOf('k', 5 * many));
-    const rounds = await node.rounds(() => {
-      node.clock.skip(100);
-      request?.();
-      return 100;
-    });
-    expect((await deleting).result.Deleted).toHaveLength(5 * many);
-    return sizesOf(rounds).slice(0, -1);
-  };
-  await sizesWith();
-  node.clock.skip(5_000);
-  expect(new Set((await sizesWith(node.smallRequestOn[where])).slice(2))).toEqual(new Set([few]));
-  expect((await sizesWith()).slice(0, 2)).toEqual([few, few]);
-  node.clock.skip(5_000);
-  // A request from before the deletions does not count.
-  node.smallRequestOn[where]();
-  node.clock.skip(1);
-  expect((await sizesWith()).at(-1)).toBe(many);
-});
-
-test('a short request asks no other node for its load', async () => {
-  const node = await startNode();
-  await Promise.all([node.deleteKeys(keysOf('k', 100)), node.rounds()]);
-  expect(node.peer.questions).toBe(0);
-});
-
 test('accounts take turns, so do their requests, and a single deletion does not wait', async () => {
   const node = await startNode();
-  const begin = (account, id) => keysOf(id, 100).map((key) => node.remove(account, key, { id }));
+  const begin = (account, id) => keysOf(id, 500).map((key) => node.remove(account, key, { id }));
   const earlier = ['a', 'b', 'c'].flatMap((id) => begin('one', id));
-  await setImmediate();
+  await passTurns();
   const later = [...begin('one', 'd'), ...begin('two', 'e'), node.remove('one', 'single')];
   const [first, second] = await node.rounds();
   await Promise.all([...earlier, ...later]);
@@ -155,23 +107,23 @@ test('deletions that are stopped or fail release their slots', async () => {
   const node = await startNode();
   const stop = new AbortController();
   const bulk = { id: 'scan', signal: stop.signal };
-  const ending = Promise.allSettled(keysOf('k', 50).map((key) => node.remove('one', key, bulk)));
-  await setImmediate();
+  const ending = Promise.allSettled(keysOf('k', 550).map((key) => node.remove('one', key, bulk)));
+  await passTurns();
   stop.abort();
   for (const { resolve } of node.waiting.splice(0)) resolve(Promise.reject(new Error('unavailable')));
   expect(await node.rounds()).toEqual([]);
-  expect((await ending).filter(({ status }) => status === 'rejected')).toHaveLength(50);
-  const [, rounds] = await Promise.all([node.deleteKeys(keysOf('k', 16)), node.rounds()]);
-  expect(sizesOf(rounds)).toEqual([16]);
+  expect((await ending).filter(({ status }) => status === 'rejected')).toHaveLength(550);
+  const [, rounds] = await Promise.all([node.deleteKeys(keysOf('k', 500)), node.rounds()]);
+  expect(sizesOf(rounds)).toEqual([500]);
 });
 
 test.each([
   ['metadata-unavailable', 0],
-  ['metadata-corrupt', 984],
-])('after 16 keys have failed with %s, a request tries %i more', async (code, more) => {
+  ['metadata-corrupt', 500],
+])('after 500 keys have failed with %s, a request tries %i more', async (code, more) => {
   const node = await startNode();
   const deleting = node.deleteKeys(keysOf('k', 1000));
-  while (node.waiting.length < 16) await setImmediate();
+  while (node.waiting.length < 500) await setImmediate();
   for (const { resolve } of node.waiting.splice(0)) resolve(Promise.reject(new PredastoreError(code, code)));
   const tried = (await node.rounds()).flat();
   const { Deleted = [], Errors } = (await deleting).result;
