@@ -16,6 +16,7 @@ import { lagFree } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { backoffMs } from '../../../base/platform/random.ts';
 import type { BusConnection } from '../connection.ts';
+import { StreamQueue } from '../stream-queue.ts';
 import { StreamAdmin, type LateStreamSettings, type StreamState } from './stream-admin.ts';
 import { StreamClient } from './stream-client.ts';
 import type { LeaseStore } from '../../../base/platform/kv-lease.ts';
@@ -55,6 +56,7 @@ export class KvBucket {
   readonly #bucket: string;
   readonly #stream: LateStreamSettings;
   readonly #client: StreamClient;
+  readonly #queue: StreamQueue;
   readonly #instance: string;
   #opening: Promise<StreamAdmin> | undefined;
   #writes = 0;
@@ -68,6 +70,7 @@ export class KvBucket {
     this.#bucket = settings.bucket;
     this.#stream = streamSettingsOf(settings);
     this.#client = new StreamClient(context.connection, this.#stream.name);
+    this.#queue = new StreamQueue(context.connection);
     this.#instance = context.random.bytes(12).toString('base64url');
   }
 
@@ -87,9 +90,16 @@ export class KvBucket {
       expectedSequence,
       tombstone: value === undefined,
     };
+    // The holder of a lease must learn of a failed renewal in time, so the wait in the queue counts.
+    const { clock } = this.#context;
+    const deadlineMs = clock.monotonicMs() + METADATA_RETRY_TIMEOUT_MS;
+    const leftMs = (): number => deadlineMs - clock.monotonicMs();
+    const isExpired = (): boolean => leftMs() <= 0;
     let isFirst = true;
     return this.#retry(async (timeoutMs) => {
-      const outcome = await this.#client.append(message, timeoutMs);
+      const outcome = await this.#queue.run(() =>
+        this.#client.append({ isExpired, ...message }, Math.min(timeoutMs, leftMs())),
+      );
       if (outcome.kind === 'stored') return { kind: 'written', sequence: outcome.sequence };
       if (outcome.kind === 'full') throw this.#full(outcome.reason);
       if (outcome.kind === 'unanswered') {
