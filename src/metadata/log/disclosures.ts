@@ -16,10 +16,11 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { View } from '../view/view.ts';
 import type { ViewFeed } from './view-feed.ts';
 
-/** A peer proof counts only if a leader proof that began less than this long ago has passed. */
-export const LEADER_PROOF_AGE_MS_MAX = 500;
-/** After this time, a read on any node finds an earlier commit without the help of this process. */
-const UNAIDED_MS = 4 * LEADER_PROOF_AGE_MS_MAX;
+/**
+ * After this time, a read on any node finds an earlier commit without the help of this process. Nodes of all
+ * releases wait this long, so it bounds the age of a leader proof (peer-proof.ts).
+ */
+export const UNAIDED_MS = 2_000;
 const POLL_MS = 20;
 
 export interface DisclosuresParts extends Pick<Runtime, 'clock'> {

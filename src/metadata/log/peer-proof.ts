@@ -22,9 +22,15 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { settled, supervise } from '../../base/platform/task.ts';
 import type { View } from '../view/view.ts';
 import { Barrier } from './barrier.ts';
-import { LEADER_PROOF_AGE_MS_MAX, type Disclosures, type Roster } from './disclosures.ts';
+import { UNAIDED_MS, type Disclosures, type Roster } from './disclosures.ts';
 import type { ViewFeed } from './view-feed.ts';
 
+/**
+ * A round counts only if a leader proof that began less than this long ago has passed. It outlasts two
+ * batches on a slow disk, during each of which the leader does not answer. The rest allows for clock drift.
+ */
+const LEADER_PROOF_AGE_MS_MAX = 0.75 * UNAIDED_MS;
+const RENEW_AFTER_MS = 250;
 /** With more members, a round costs as much as the leader proof. */
 const OTHERS_MAX = 4;
 const LATE_MS = 100;
@@ -90,7 +96,7 @@ export class PeerProof {
     const nowMs = clock.monotonicMs();
     const ageMs = Math.max(nowMs - this.#ledMs, Math.abs(clock.nowMs() - this.#ledWallMs));
     if (ageMs >= LEADER_PROOF_AGE_MS_MAX || !this.#isPossible(nowMs)) return this.#lead();
-    if (ageMs >= LEADER_PROOF_AGE_MS_MAX / 2 && !this.#isRenewing)
+    if (ageMs >= RENEW_AFTER_MS && !this.#isRenewing)
       supervise(this.#renew(), this.#parts.logger, 'renewing the leader proof');
     return this.#barrier.pass();
   }

@@ -79,6 +79,15 @@ test('a single node sends nothing, until its leader proof is old', async () => {
   expect(state.leaderQueries).toBe(2);
 });
 
+test('reads go on while the leader syncs, but stop before a clone may disclose anything', async () => {
+  const { clock, state, proof } = await serving([member(1)]);
+  state.extent = new Promise(() => undefined);
+  await clock.advance(1_300);
+  expect(await isPending(clock, proof.ask())).toBe(false);
+  await clock.advance(150);
+  expect(await isPending(clock, proof.ask())).toBe(true);
+});
+
 test('a read that learns of a new member asks the leader', async () => {
   const { clock, state, proof, deliver } = await serving();
   state.positions[2] = 11;
