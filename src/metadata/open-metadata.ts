@@ -10,7 +10,7 @@ import { StreamAdmin } from '../net/bus/jetstream/stream-admin.ts';
 import { StreamClient } from '../net/bus/jetstream/stream-client.ts';
 import { WorkQueue } from '../net/bus/jetstream/work-queue.ts';
 import { requireKnownVersion } from '../contracts/cluster-version.ts';
-import { STREAM_MESSAGES_DEFAULT } from '../base/core/limits.ts';
+import { METADATA_REQUEST_TIMEOUT_MS, STREAM_MESSAGES_DEFAULT } from '../base/core/limits.ts';
 import { systemFiles, type SpaceStat } from '../base/platform/files.ts';
 import type { Logger } from '../base/platform/log.ts';
 import type { Metrics } from '../base/platform/metrics.ts';
@@ -155,7 +155,15 @@ async function openLog(
     believesLeader: servers === 1 || options.believesLeader === true,
     disclosures,
     peerProof: peers,
-    hasOneReplica: () => parts.admin.lastState(METADATA_STREAM)?.replicas.configured === 1,
+    syncUnit: () => {
+      if (parts.admin.lastState(METADATA_STREAM)?.replicas.configured !== 1) return 'shared';
+      // The oldest supported server is the only one that syncs each message of a batch.
+      return connection.nats.info?.version.startsWith('2.14.') === true ? 'message' : 'request';
+    },
+    // A single server loses a commit only with the connection. If it is merely slow, a repetition would
+    // add to its load.
+    commitLostAfterMs: () =>
+      servers === 1 && connection.nats.info?.cluster === undefined ? Infinity : METADATA_REQUEST_TIMEOUT_MS,
     isViewDamaged: () => parts.view.damage !== undefined,
   });
   return { log, disclosures, peers };

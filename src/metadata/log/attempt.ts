@@ -14,6 +14,8 @@ const RETRY_MAX_MS = 250;
 interface AttemptOptions extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly room: Pick<MetadataCapacity, 'refused'>;
   readonly operation: string;
+  /** The time after which a try counts as lost. Default: METADATA_REQUEST_TIMEOUT_MS. */
+  readonly lostAfterMs?: (() => number) | undefined;
   readonly retry: () => void;
   readonly closing: AbortSignal;
 }
@@ -35,11 +37,11 @@ export class Attempt {
 
   /** How long the next try may take. */
   timeoutMs(): number {
-    const { clock } = this.#options;
+    const { clock, lostAfterMs = () => METADATA_REQUEST_TIMEOUT_MS } = this.#options;
     const leftMs = this.#deadlineMs - clock.monotonicMs();
     // Both clocks count: after a suspend the stream has forgotten the message id, and would store a retry
     // twice.
-    return Math.min(METADATA_REQUEST_TIMEOUT_MS, leftMs, this.#wallDeadlineMs - clock.nowMs());
+    return Math.min(lostAfterMs(), leftMs, this.#wallDeadlineMs - clock.nowMs());
   }
 
   /**

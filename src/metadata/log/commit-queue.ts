@@ -1,7 +1,7 @@
-// Decides when each try of a commit is sent, and whether it goes alone or in a group (commit-group.ts).
+// Decides when each try of a commit is sent, and whether it goes alone or in a group (commit-sender.ts).
 //
 // The server of a stream with one replica stores one request at a time, and syncs each. Without a bound, its
-// queue grows beyond the timeout of a request, and the retries then add to that queue. So a few single tries
+// queue grows beyond the deadline of a commit, and it spends its syncs on failed ones. So a few single tries
 // and one group are in flight at most. The other tries wait here, and go out as the next group. Each belongs
 // to a request or a task, so admission control bounds their number.
 //
@@ -21,7 +21,12 @@ const REPLICATED_SINGLES_MAX = 32;
 const BATCH_SYNCS = 6;
 /** By default, a server refuses a batch of more than 1,000 messages. */
 const GROUP_MESSAGES_MAX = 500;
+/** The limit for a server that also syncs each message of a batch. */
+const SYNCED_MESSAGES_MAX = 32;
 const GROUP_BYTES_MAX = 1024 * 1024;
+
+/** What the server of the stream syncs in turn. `shared`: concurrent requests share the syncs of Raft. */
+export type SyncUnit = 'shared' | 'request' | 'message';
 
 interface QueuedTry {
   readonly places: readonly { readonly subject: string; readonly record: Uint8Array | undefined }[];
@@ -34,7 +39,7 @@ interface QueueParts<Try extends QueuedTry, Outcome> {
   readonly mayJoinGroup: (one: Try) => boolean;
   /** Whether the try is an atomic batch even when it goes alone. */
   readonly isBatch: (one: Try) => boolean;
-  readonly hasOneReplica: () => boolean;
+  readonly syncUnit: () => SyncUnit;
 }
 
 /** The tries in the order of their arrival, each with the function that settles it. */
@@ -64,11 +69,11 @@ export class CommitQueue<Try extends QueuedTry, Outcome> {
   }
 
   #syncsOf(one: Try): number {
-    return this.#parts.hasOneReplica() && this.#parts.isBatch(one) ? BATCH_SYNCS : 1;
+    return this.#parts.syncUnit() !== 'shared' && this.#parts.isBatch(one) ? BATCH_SYNCS : 1;
   }
 
   #fits(one: Try): boolean {
-    const syncsMax = this.#parts.hasOneReplica() ? SINGLE_SYNCS_MAX : REPLICATED_SINGLES_MAX;
+    const syncsMax = this.#parts.syncUnit() === 'shared' ? REPLICATED_SINGLES_MAX : SINGLE_SYNCS_MAX;
     return this.#singleSyncs + this.#syncsOf(one) <= syncsMax;
   }
 
@@ -113,6 +118,7 @@ export class CommitQueue<Try extends QueuedTry, Outcome> {
   /** Does nothing if the tries fit into one round of single ones, which a fast disk stores sooner. */
   #startGroup(waiting: Waiting<Try, Outcome>): void {
     const isMember = this.#memberTest();
+    const messagesMax = this.#parts.syncUnit() === 'message' ? SYNCED_MESSAGES_MAX : GROUP_MESSAGES_MAX;
     const group: Try[] = [];
     let [messages, bytes, syncs] = [0, 0, 0];
     for (const one of waiting.keys()) {
@@ -121,7 +127,7 @@ export class CommitQueue<Try extends QueuedTry, Outcome> {
       syncs += this.#syncsOf(one);
       messages += one.places.length;
       for (const { record } of one.places) bytes += record?.length ?? 0;
-      if (messages >= GROUP_MESSAGES_MAX || bytes >= GROUP_BYTES_MAX) break;
+      if (messages >= messagesMax || bytes >= GROUP_BYTES_MAX) break;
     }
     if (syncs <= SINGLE_SYNCS_MAX) return;
     const sending = this.#sendGroup(group);

@@ -10,7 +10,7 @@
 //     is orphaned, a blob is unused, a bucket is versioned) and acting on it. From then on every commit is
 //     either in the stream already, or refused, or was checked against a view that contains the fact.
 //
-// A guard serves one commit or one group (commit-group.ts) at a time, because the stream refuses concurrent
+// A guard serves one commit or one group (commit-sender.ts) at a time, because the stream refuses concurrent
 // appends that name the same subject in their expectation. Writing a guard costs as much as a commit, so
 // guards are reused, and a write of shards starts a missing one early (`prepare`).
 //
@@ -18,19 +18,14 @@
 // callers share a round of revocations, a node pauses between frequent rounds, and it leaves out the guards
 // that another node has revoked meanwhile.
 
-import {
-  PAIR_ANNOUNCEMENT,
-  type AppendOutcome,
-  type OutgoingMessage,
-  type StreamClient,
-} from '../../net/bus/jetstream/stream-client.ts';
-import { assert } from '../../base/core/assert.ts';
+import type { AppendOutcome, StreamClient } from '../../net/bus/jetstream/stream-client.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { ORPHAN_GRACE_MIN_MS } from '../../base/core/limits.ts';
 import type { Clock } from '../../base/platform/clock.ts';
+import { inParallel } from '../../base/platform/parallel.ts';
 import { guardSubject } from '../subjects.ts';
 import type { Attempt } from './attempt.ts';
-import { newSequenceOf, type SharedBarriers } from './shared-barriers.ts';
+import type { SharedBarriers } from './shared-barriers.ts';
 import type { StreamTrust } from './stream-trust.ts';
 import type { CommitWatch, ViewFeed } from './view-feed.ts';
 
@@ -38,9 +33,8 @@ const ALL_GUARDS = '$KV.s3._g.>';
 /** The label of the messages that revoke guards. */
 const REVOCATION = 'revocation';
 const NO_PAYLOAD = new Uint8Array(0);
-const GUARD = Buffer.from('.');
-const GUARD_OF_PAIR = Buffer.of(PAIR_ANNOUNCEMENT);
-const REVOCATIONS_AT_ONCE = 32;
+/** Each takes a sync of a stream with one replica, and all must be answered before any is repeated. */
+const REVOCATIONS_AT_ONCE = 8;
 /** Each round of revocations adds a pause of this many times its duration. */
 const PAUSE_FACTOR = 15;
 const PAUSE_MAX_MS = 1_000;
@@ -74,17 +68,11 @@ export interface GuardOptions {
 
 type NotStored = Exclude<AppendOutcome, { readonly kind: 'stored' }>;
 
-/** The first message of an atomic batch, which makes the stream refuse it unless the guard still holds. */
-export function guardMessage({ subject, revision }: Guard, announcesPair = false): OutgoingMessage {
-  assert(revision !== undefined, 'a guard that was written has a revision');
-  return { subject, payload: announcesPair ? GUARD_OF_PAIR : GUARD, expectedSequence: revision };
-}
-
 export class Guards {
   readonly #options: GuardOptions;
   readonly #begin: () => Attempt;
-  readonly #answers: Pick<SharedBarriers, 'offer' | 'stored'>;
-  /** There are as many guards as this node ever had concurrent commits. */
+  readonly #answers: SharedBarriers;
+  /** There are as many guards as this node ever had requests in flight. */
   readonly #idle: Guard[] = [];
   #made = 0;
   /** Every guard up to this revision is known to be revoked. */
@@ -97,31 +85,19 @@ export class Guards {
   #revoking: Promise<void> | undefined;
   #pausesEndMs = -Infinity;
 
-  constructor(
-    options: GuardOptions,
-    begin: () => Attempt,
-    answers: Pick<SharedBarriers, 'offer' | 'stored'>,
-  ) {
+  constructor(options: GuardOptions, begin: () => Attempt, answers: SharedBarriers) {
     this.#options = options;
     this.#begin = begin;
     this.#answers = answers;
   }
 
   /**
-   * Returns the least recently used guard that need not be written again, which the view is most likely to
-   * contain. Guards that a burst of commits left behind thus stay unused until the next burst.
+   * Returns the most recently used guard, which another node is least likely to have revoked. Guards that a
+   * burst of commits left behind thus stay unused until the next burst.
    */
   take(): Guard {
-    return this.#takeAt(this.#idle.findIndex((idle) => this.#isUsable(idle)));
-  }
-
-  /** Returns the most recently used guard, which another node is least likely to have revoked. */
-  takeNewest(): Guard {
-    return this.#takeAt(this.#idle.findLastIndex((idle) => this.#isUsable(idle)));
-  }
-
-  #takeAt(at: number): Guard {
     const { clock } = this.#options;
+    const at = this.#idle.findLastIndex((idle) => this.#isUsable(idle));
     const guard = this.#removeAt(at) ?? this.#takeUnwritten();
     guard.usedWallMs = clock.nowMs();
     guard.usedMonotonicMs = clock.monotonicMs();
@@ -173,11 +149,8 @@ export class Guards {
    * a commit, the write serves as the barrier of the requests that began before it.
    */
   async #write(guard: Guard, attempt: Attempt): Promise<AppendOutcome> {
-    const writing = this.#append(guard.subject, attempt);
-    this.#answers.offer(writing, newSequenceOf);
-    const outcome = await writing;
+    const outcome = await this.#answers.offerWrite(this.#append(guard.subject, attempt), 1);
     guard.revision = outcome.kind === 'stored' ? outcome.sequence : undefined;
-    if (outcome.kind === 'stored') this.#answers.stored(outcome.sequence, 1);
     return outcome;
   }
 
@@ -229,10 +202,7 @@ export class Guards {
       this.#revoked.delete(subject);
     }
     const subjects = [...all].filter((subject) => !this.#revoked.has(subject));
-    for (let at = 0; at < subjects.length; at += REVOCATIONS_AT_ONCE) {
-      const some = subjects.slice(at, at + REVOCATIONS_AT_ONCE);
-      await Promise.all(some.map((subject) => this.#revokeOne(subject)));
-    }
+    await inParallel(subjects, (subject) => this.#revokeOne(subject), REVOCATIONS_AT_ONCE);
     return revokedTo;
   }
 

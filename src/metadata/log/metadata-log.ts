@@ -18,13 +18,7 @@
 
 import { whenResolved } from '../../base/core/maybe-promise.ts';
 import { setMaxListeners } from 'node:events';
-import type {
-  AppendOutcome,
-  LastMessage,
-  OutgoingBatch,
-  OutgoingMessage,
-  StreamClient,
-} from '../../net/bus/jetstream/stream-client.ts';
+import type { LastMessage, OutgoingMessage, StreamClient } from '../../net/bus/jetstream/stream-client.ts';
 import { assert, present } from '../../base/core/assert.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId, WriteId } from '../../base/core/ids.ts';
@@ -43,10 +37,10 @@ import {
 } from '../records/commits.ts';
 import type { Disclosures } from './disclosures.ts';
 import type { PeerProof } from './peer-proof.ts';
-import { GroupSender } from './commit-group.ts';
-import { CommitQueue } from './commit-queue.ts';
-import { guardMessage, Guards, type Guard } from './guards.ts';
-import { newSequenceOf, SharedBarriers } from './shared-barriers.ts';
+import { CommitQueue, type SyncUnit } from './commit-queue.ts';
+import { CommitSender, CONFLICT, type OutgoingCommit, type TryOutcome } from './commit-sender.ts';
+import { Guards } from './guards.ts';
+import { SharedBarriers } from './shared-barriers.ts';
 import type { MetadataCapacity } from './metadata-capacity.ts';
 import { StreamExtent, type ExtentOptions } from './stream-extent.ts';
 import type { StreamTrust } from './stream-trust.ts';
@@ -58,7 +52,6 @@ const NO_PAYLOAD = new Uint8Array(0);
 const GROUP_REFUSALS_MAX = 4;
 const EVERY_WRITE_MARK = orphanMarkSubject(EVERY_PENDING_WRITE);
 const NOTHING = (): undefined => undefined;
-const CONFLICT = { kind: 'conflict' } as const;
 const EXPIRED = { kind: 'unanswered', reason: 'the deadline passed in the queue' } as const;
 
 export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'>, Runtime {
@@ -70,8 +63,9 @@ export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'>, Run
   readonly feed?: Pick<ViewFeed, 'position' | 'reach' | 'recordAt' | 'tombstoneAt' | 'truncatedTo' | 'watch'>;
   readonly disclosures?: Disclosures;
   readonly peerProof?: Pick<PeerProof, 'ask'>;
-  /** Whether the stream has one replica, whose server syncs each request in turn. */
-  readonly hasOneReplica?: () => boolean;
+  /** Default: `shared`. */
+  readonly syncUnit?: () => SyncUnit;
+  readonly commitLostAfterMs?: () => number;
   readonly isViewDamaged?: () => boolean;
 }
 
@@ -79,9 +73,9 @@ export class MetadataLog {
   readonly #options: LogOptions;
   readonly #extent: StreamExtent;
   readonly #guards: Guards;
-  readonly #groups: GroupSender;
+  readonly #sender: CommitSender;
   readonly #queue: CommitQueue<Pending, TryOutcome>;
-  readonly #answers = new SharedBarriers();
+  readonly #answers: SharedBarriers;
   readonly #retries: CounterMetric;
   readonly #closing = new AbortController();
   /**
@@ -104,14 +98,16 @@ export class MetadataLog {
       refuse: () => this.#refuse(),
       mark: () => this.mark(),
     });
+    const { syncUnit = () => 'shared' } = options;
+    this.#answers = new SharedBarriers(() => syncUnit() === 'shared');
     this.#guards = new Guards(options, () => this.#begin('barrier'), this.#answers);
-    this.#groups = new GroupSender(options, this.#guards, () => this.#begin('commit'));
+    this.#sender = new CommitSender(options, this.#guards, this.#answers);
     this.#queue = new CommitQueue({
       sendAlone: (pending) => this.#tryAlone(pending),
       sendGroup: (group) => this.#tryTogether(group),
       mayJoinGroup: (pending) => this.#mayJoinGroup(pending),
       isBatch: ({ places }) => needBatch(places),
-      hasOneReplica: () => options.hasOneReplica?.() === true,
+      syncUnit,
     });
     this.#retries = options.metrics.counter(
       'predastore_metadata_retries_total',
@@ -120,7 +116,7 @@ export class MetadataLog {
     );
   }
 
-  /** The last message of this process that the stream has acknowledged. */
+  /** The last message of this process that the stream is known to have stored. */
   get committedTo(): number {
     return this.#committedTo;
   }
@@ -161,7 +157,7 @@ export class MetadataLog {
     return waiting === undefined ? result : Promise.all([result, waiting]).then(() => result);
   }
 
-  /** Passing it sends nothing if this node has sent a commit or an extent query since the call. */
+  /** Passing it sends nothing if an operation since the call can serve instead (shared-barriers.ts). */
   barrier(): RequestBarrier {
     const ticket = this.#answers.ticket();
     return {
@@ -226,7 +222,6 @@ export class MetadataLog {
       attempt: undefined,
       tries: 0,
       groupsLeft: groupsAllowed(commits),
-      guard: undefined,
       sharesGuard: false,
     };
     try {
@@ -239,39 +234,41 @@ export class MetadataLog {
       return outcome;
     } catch (error) {
       if (error instanceof PredastoreError && error.code === 'metadata-unavailable') this.#failedCommits += 1;
-      // A try may still be on its way, so the guard is written again before its next use.
-      if (pending.guard !== undefined) pending.guard.revision = undefined;
       throw error;
     } finally {
       watch?.end();
-      if (pending.guard !== undefined) this.#guards.release(pending.guard);
     }
   }
 
   async #tryUntilKnown(pending: Pending): Promise<CommitOutcome> {
     for (let isFirst = true; ; isFirst = false) {
       const outcome = await this.#queue.send(pending, !isFirst);
-      if (outcome.kind === 'committed') return outcome;
+      if (outcome.kind === 'stored') return this.#noteStored(outcome.sequence, pending.places.length);
       if (outcome.kind !== 'unanswered') pending.groupsLeft -= 1;
-      const { guard, places } = pending;
       const attempt = this.#attemptOf(pending);
-      const mayBeStored = outcome.kind === 'unanswered' && wasGuarded(pending);
       if (outcome.kind !== 'conflict') {
-        await attempt.commitAgain(outcome, places);
-        if (!mayBeStored) continue;
+        await attempt.commitAgain(outcome, pending.places);
+        // The stream may not recognize the repetition of a try that had a guard, so the view decides first.
+        if (outcome.renewed === undefined) continue;
       }
-      if (guard !== undefined) await this.#guards.renew(guard, attempt);
-      const verdict = await this.#judge(pending);
+      const verdict = await this.#judge(pending, outcome.renewed?.revision);
       if ('kind' in verdict) return verdict;
       pending.places = verdict;
       // The first refusal usually comes from a revoked guard, for which a backoff does not help.
-      if (!mayBeStored && !(isFirst && attempt.timeoutMs() > 0))
+      if (outcome.kind === 'conflict' && !(isFirst && attempt.timeoutMs() > 0))
         await attempt.again('a concurrent commit or a tombstone conflicts, or the guard was revoked');
     }
   }
 
   #attemptOf(pending: Pending): Attempt {
     return (pending.attempt ??= this.#begin('commit', Math.max(pending.calledMs, this.#committedMs)));
+  }
+
+  async #tryTogether(tries: readonly Pending[]): Promise<readonly TryOutcome[]> {
+    this.#refuse();
+    for (const pending of tries) pending.sharesGuard = true;
+    const group = tries.map((pending) => this.#nextTry(pending));
+    return this.#sender.sendGuarded(group, this.#begin('commit'));
   }
 
   async #tryAlone(pending: Pending): Promise<TryOutcome> {
@@ -284,10 +281,10 @@ export class MetadataLog {
     pending.sharesGuard = false;
     pending.groupsLeft = 0;
     if (attempt.timeoutMs() <= 0) return EXPIRED;
-    if (feed !== undefined && needGuard(places)) pending.guard ??= this.#guards.take();
-    const { guard } = pending;
-    if (guard === undefined) return this.#send(pending, places.map(messageFor));
-    return (await this.#guards.ensureWritten(guard, attempt)) ?? this.#sendGuarded(pending, guard);
+    const commit = this.#nextTry(pending);
+    if (feed === undefined || !needGuard(places)) return this.#sender.send(commit, attempt);
+    const [outcome] = await this.#sender.sendGuarded([commit], attempt);
+    return present(outcome, 'the outcome of a try');
   }
 
   /**
@@ -299,75 +296,23 @@ export class MetadataLog {
     return groupsLeft > 0 && feed !== undefined && !room.isFull && isViewDamaged?.() !== true;
   }
 
-  async #tryTogether(group: readonly Pending[]): Promise<readonly TryOutcome[]> {
-    this.#refuse();
-    const members = group.map((pending) => {
-      pending.sharesGuard = true;
-      const isOutdated = (): boolean => !this.#areAsExpected(pending.places);
-      return { ...this.#batchOf(pending, pending.places.map(messageFor)), isOutdated };
-    });
-    const sending = this.#groups.send(members);
-    this.#answers.offer(sending, (outcomes) => outcomes.map(newSequenceOf).findLast(Boolean));
-    return (await sending).map((outcome, at) => {
-      if (outcome.kind !== 'stored') return outcome;
-      return this.#noteStored(outcome.sequence, present(members[at], 'a member').messages.length);
-    });
-  }
-
-  async #sendGuarded(pending: Pending, guard: Guard): Promise<TryOutcome> {
-    const { feed } = this.#options;
-    const { places } = pending;
-    const { subject, revision } = guard;
-    assert(revision !== undefined, 'a guard that was written has a revision');
-    await feed?.reach(revision);
-    if (!this.#areAsExpected(places)) return CONFLICT;
-    const messages = places.map(messageFor);
-    const [first] = messages;
-    // A message has one expectation for a subject. If the record needs its own, the guard is another message
-    // of an atomic batch.
-    if (messages.length === 1 && first !== undefined && first.expectedSequence === undefined)
-      return this.#send(pending, [{ expectedSubject: subject, expectedSequence: revision, ...first }]);
-    const outcome = await this.#send(pending, [guardMessage(guard, first?.beginsPair), ...messages]);
-    if (outcome.kind !== 'committed') return outcome;
-    guard.revision = outcome.revision;
-    return { kind: 'committed', revision: outcome.revision + 1 };
-  }
-
-  /** `committed` has the revision of the first message. */
-  async #send(pending: Pending, messages: readonly OutgoingMessage[]): Promise<TryOutcome> {
-    const { client, trust } = this.#options;
-    const [first] = messages;
-    assert(first !== undefined, 'a commit has a record');
-    assert(
-      messages.length === 1 || pending.places.every(({ asOf }) => asOf === undefined),
-      'a batch expects nothing of the whole stream',
-    );
-    const batch = this.#batchOf(pending, messages);
-    const [appliedBefore, timeoutMs] = [trust.applied, this.#attemptOf(pending).timeoutMs()];
-    const sending =
-      messages.length === 1
-        ? client.append({ messageId: batch.messageId, isExpired: batch.isExpired, ...first }, timeoutMs)
-        : client.appendBatch(batch, timeoutMs);
-    this.#answers.offer(sending, newSequenceOf);
-    const outcome = await sending;
-    if (outcome.kind !== 'stored') return outcome;
-    if (!outcome.duplicate) await trust.check(outcome.sequence, appliedBefore);
-    return this.#noteStored(outcome.sequence, messages.length);
-  }
-
   /** Counts a try. */
-  #batchOf(pending: Pending, messages: readonly OutgoingMessage[]): Required<OutgoingBatch> {
-    const { messageId } = pending;
+  #nextTry(pending: Pending): OutgoingCommit {
+    const { messageId, places } = pending;
     const attempt = this.#attemptOf(pending);
     pending.tries += 1;
-    // Nodes of earlier releases delete shards without revoking guards, so a commit is not sent after a long
-    // pause.
-    const isExpired = (): boolean => attempt.timeoutMs() <= 0;
-    return { messages, messageId, isExpired, batchId: `${messageId}.${pending.tries.toString(36)}` };
+    return {
+      messages: places.map(messageFor),
+      messageId,
+      batchId: `${messageId}.${pending.tries.toString(36)}`,
+      // Nodes of earlier releases delete shards without revoking guards, so a commit is not sent after a long
+      // pause.
+      isExpired: () => attempt.timeoutMs() <= 0,
+      isOutdated: () => !this.#areAsExpected(places),
+    };
   }
 
   #noteStored(sequence: number, messages: number): CommitOutcome {
-    this.#answers.stored(sequence, messages);
     this.#committedMs = this.#options.clock.monotonicMs();
     this.#committedTo = Math.max(this.#committedTo, sequence + messages - 1);
     return { kind: 'committed', revision: sequence };
@@ -376,20 +321,20 @@ export class MetadataLog {
   /**
    * Interprets a refusal. Returns the outcome, or the expectations for the next try if there is no conflict.
    */
-  async #judge(pending: Pending): Promise<CommitOutcome | readonly Place[]> {
-    const { places, watch, guard, sharesGuard } = pending;
+  async #judge(pending: Pending, renewedGuard?: number): Promise<CommitOutcome | readonly Place[]> {
+    const { places, watch, sharesGuard } = pending;
     const attempt = this.#attemptOf(pending);
     if (watch === undefined) return CONFLICT;
     const gapsBefore = watch.gaps;
     const [extent, ...next] = await Promise.all([
-      guard?.revision ?? this.extent(),
+      renewedGuard ?? this.extent(),
       ...places.map((place) => this.#nextPlace(place)),
     ]);
     // The view must contain every revision that the next attempt expects, because an earlier attempt of this
     // commit may precede it.
     const upTo = Math.max(extent, ...next.map(({ over = 0 }) => over));
     const found = await this.#find(places, watch, upTo);
-    if (typeof found === 'number') return { kind: 'committed', revision: found };
+    if (typeof found === 'number') return this.#noteStored(found, places.length);
     if (found === 'nowhere') return isWhole(watch, gapsBefore, attempt) ? CONFLICT : places;
     // An unanswered try may have been stored and overwritten unseen. Without an expectation it would be
     // stored twice. So may a refused one in a group, whose id the stream does not check.
@@ -447,7 +392,7 @@ export class MetadataLog {
   async #nextPlace(place: Place): Promise<Place> {
     const { subject, expected } = place;
     if (expected === 'any') return place;
-    const last = await this.#last(subject);
+    const last = await this.last(subject);
     if (last === undefined) return { ...place, over: 0 };
     const isExpected =
       expected === 'absent' ? last.payload.length === 0 : last.sequence === expected.revision;
@@ -463,7 +408,7 @@ export class MetadataLog {
   /** The last message of a subject as the leader has it, tombstones included. */
   last(subject: string): Promise<LastMessage | undefined> {
     this.#refuse();
-    return this.#last(subject);
+    return this.#get((timeoutMs) => this.#options.client.last(subject, timeoutMs));
   }
 
   /** Appends an empty message, whose sequence is above that of every commit acknowledged before the call. */
@@ -528,10 +473,6 @@ export class MetadataLog {
     this.#closing.abort();
   }
 
-  #last(subject: string): Promise<LastMessage | undefined> {
-    return this.#get((timeoutMs) => this.#options.client.last(subject, timeoutMs));
-  }
-
   async #get(ask: (timeoutMs: number) => ReturnType<StreamClient['last']>): Promise<LastMessage | undefined> {
     const attempt = this.#begin('read');
     for (;;) {
@@ -553,10 +494,9 @@ export class MetadataLog {
   #begin(operation: string, startMs?: number): Attempt {
     const { room, clock, random, logger } = this.#options;
     const retry = (): void => this.#retries.add(1, { operation });
-    return new Attempt(
-      { room, clock, random, logger, operation, retry, closing: this.#closing.signal },
-      startMs,
-    );
+    const lostAfterMs = operation === 'commit' ? this.#options.commitLostAfterMs : undefined;
+    const closing = this.#closing.signal;
+    return new Attempt({ room, clock, random, logger, operation, retry, lostAfterMs, closing }, startMs);
   }
 }
 
@@ -579,12 +519,9 @@ interface Pending {
   tries: number;
   /** How often the stream may still refuse it in a group. Zero once it has gone alone. */
   groupsLeft: number;
-  guard: Guard | undefined;
   /** Whether the latest try has used the guard of a group. */
   sharesGuard: boolean;
 }
-
-type TryOutcome = CommitOutcome | Exclude<AppendOutcome, { readonly kind: 'stored' }>;
 
 /**
  * Whether it is certain that a commit which the feed did not deliver was not stored. False if only a later
@@ -596,11 +533,6 @@ function isWhole({ own, gaps, others }: CommitWatch, gapsBefore: number, attempt
   if (gaps > gapsBefore) return false;
   if (own.length === 0 && others < METADATA_HISTORY && attempt.timeoutMs() > 0) return true;
   throw unknownOutcome();
-}
-
-/** Whether the latest try was sent behind a guard. The stream may not recognize a repetition of it. */
-function wasGuarded({ guard, sharesGuard }: Pending): boolean {
-  return sharesGuard || guard?.revision !== undefined;
 }
 
 function unknownOutcome(): PredastoreError {

@@ -4,6 +4,9 @@
 // commit or extent query that this node sends after that moment returns one, so a busy node rarely has to
 // send another query. A node that is the only writer needs no query either: it knows where the stream ends,
 // and its commit can expect that.
+//
+// Writes serve only on a replicated stream. With one replica, a request that waited for the commits in flight
+// would miss the next group (commit-queue.ts), and a query there costs little.
 
 import type { AppendOutcome } from '../../net/bus/jetstream/stream-client.ts';
 
@@ -20,6 +23,7 @@ export interface Ticket {
 }
 
 export class SharedBarriers {
+  readonly #isReplicated: () => boolean;
   #issued = 0;
   #open: Ticket | undefined;
   /** The newest extent query that was answered, and the last ticket that was issued before it was sent. */
@@ -29,6 +33,10 @@ export class SharedBarriers {
   #ownEnd = 0;
   #consecutive = 0;
 
+  constructor(isReplicated: () => boolean) {
+    this.#isReplicated = isReplicated;
+  }
+
   /** Called when a request begins. */
   ticket(): Ticket {
     this.#open ??= { number: ++this.#issued, answer: undefined };
@@ -36,20 +44,17 @@ export class SharedBarriers {
   }
 
   /** Called when an operation is sent. `sequenceOf` returns undefined for a result that proves nothing. */
-  offer<Result>(operation: Promise<Result>, sequenceOf: (result: Result) => number | undefined): void {
+  #offer<Result>(operation: Promise<Result>, sequenceOf: (result: Result) => number | undefined): void {
     if (this.#open === undefined) return;
     // The caller of the operation reports its failure. Holders of the ticket send their own query.
     this.#open.answer = operation.then(sequenceOf, () => undefined);
     this.#open = undefined;
   }
 
-  /**
-   * Like `offer`, for an extent query. Its answer also serves earlier tickets, so that a read never waits for
-   * a commit.
-   */
+  /** The answer to an extent query also serves earlier tickets, so that a read never waits for a commit. */
   offerExtent(query: Promise<number>): Promise<number> {
     const ticket = this.#issued;
-    this.offer(query, (sequence) => sequence);
+    this.#offer(query, (sequence) => sequence);
     return query.then((sequence) => {
       if (ticket > this.#answeredTicket) {
         this.#answeredTicket = ticket;
@@ -59,10 +64,17 @@ export class SharedBarriers {
     });
   }
 
-  /** Called when the stream has stored a commit or a guard of this node. */
-  stored(first: number, messages: number): void {
-    this.#consecutive = first === this.#ownEnd + 1 ? this.#consecutive + 1 : 0;
-    this.#ownEnd = first + messages - 1;
+  /** Called when this node sends a commit or a guard. */
+  offerWrite(write: Promise<AppendOutcome>, messages: number): Promise<AppendOutcome> {
+    if (!this.#isReplicated()) return write;
+    // A duplicate was stored earlier, and proves nothing.
+    this.#offer(write, (reply) => (reply.kind === 'stored' && !reply.duplicate ? reply.sequence : undefined));
+    return write.then((outcome) => {
+      if (outcome.kind !== 'stored') return outcome;
+      this.#consecutive = outcome.sequence === this.#ownEnd + 1 ? this.#consecutive + 1 : 0;
+      this.#ownEnd = outcome.sequence + messages - 1;
+      return outcome;
+    });
   }
 
   /** Whether this node has been the only writer lately, as far as a view at `position` shows. */
@@ -80,9 +92,4 @@ export class SharedBarriers {
   answerTo({ number, answer }: Ticket): number | Promise<number | undefined> | undefined {
     return number <= this.#answeredTicket ? this.#answeredSequence : answer;
   }
-}
-
-/** The sequence that an append proves. A duplicate was stored earlier and proves nothing. */
-export function newSequenceOf(outcome: AppendOutcome): number | undefined {
-  return outcome.kind === 'stored' && !outcome.duplicate ? outcome.sequence : undefined;
 }

@@ -1,8 +1,9 @@
 // Counts the requests and messages with which waiting commits reach a real stream, and checks that each commit
 // keeps its own outcome when its group fails.
 
+import { setTimeout } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
-import { METADATA_HISTORY } from '../../../src/base/core/limits.ts';
+import { METADATA_HISTORY, METADATA_REQUEST_TIMEOUT_MS } from '../../../src/base/core/limits.ts';
 import { CommitQueue } from '../../../src/metadata/log/commit-queue.ts';
 import { Guards } from '../../../src/metadata/log/guards.ts';
 import { ViewFeed } from '../../../src/metadata/log/view-feed.ts';
@@ -13,7 +14,6 @@ import { startNats } from '../../support/nats-server.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { until } from '../../support/until.ts';
 
-/** A node starts this many bulk deletions at once. */
 const KEYS = 16;
 const LOST = { kind: 'unanswered', reason: 'lost' };
 const { append, appendBatch } = StreamClient.prototype;
@@ -245,3 +245,25 @@ describe.each([
     expect(requests()).toEqual([KEYS + 1]);
   });
 });
+
+test('a single server gets a commit again after its restart, but not while it is slow', async () => {
+  const planes = new MetadataPlanes();
+  const nats = await startNats({ servers: 1 });
+  const [server] = nats.servers;
+  try {
+    plane = (await planes.open(nats.urls, 1)).plane;
+    await put({ bucketId: 'bucket', key: 'first' });
+    const renewals = jest.spyOn(Guards.prototype, 'renew');
+    server.pause();
+    const slow = put({ bucketId: 'bucket', key: 'slow' });
+    await setTimeout(METADATA_REQUEST_TIMEOUT_MS + 300);
+    server.resume();
+    expect([(await slow).kind, renewals.mock.calls.length]).toEqual(['committed', 0]);
+    server.pause();
+    const [lost] = await Promise.all([put({ bucketId: 'bucket', key: 'lost' }), server.restart('SIGKILL')]);
+    expect(lost.kind).toBe('committed');
+  } finally {
+    await planes.closeAll();
+    await nats.stop();
+  }
+}, 60_000);

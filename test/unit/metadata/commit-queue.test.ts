@@ -14,7 +14,7 @@ const UNANSWERED = { kind: 'unanswered', reason: 'timeout' };
 const record = Buffer.from('{}');
 const times = (length, make) => Array.from({ length }, (_, at) => make(at));
 
-function startLog(syncMs) {
+function startLog(syncMs, { syncUnit = 'request', commitLostAfterMs } = {}) {
   const clock = new TestClock();
   const model = new ModelFeed(clock);
   const stream = {
@@ -47,8 +47,10 @@ function startLog(syncMs) {
   const log = new MetadataLog({
     client: {
       append: (message, timeoutMs) => request([message], 1, timeoutMs),
-      appendBatch: ({ messages }, timeoutMs) => request(messages, BATCH_SYNCS, timeoutMs),
+      appendBatch: ({ messages }, timeoutMs) =>
+        request(messages, BATCH_SYNCS + (syncUnit === 'message' ? messages.length : 0), timeoutMs),
       extent: async () => ({ kind: 'extent', lastSequence: stream.stored.length }),
+      info: async () => ({ kind: 'info', info: { state: { last_seq: Infinity, subjects: stream.guards } } }),
       last: async (subject) =>
         stream.tombstones.has(subject)
           ? { kind: 'message', message: { sequence: 1, payload: Buffer.of() } }
@@ -67,7 +69,8 @@ function startLog(syncMs) {
         throw new Error('no room');
       },
     },
-    hasOneReplica: () => true,
+    syncUnit: () => syncUnit,
+    commitLostAfterMs,
     isViewDamaged: () => stream.isViewDamaged,
     clock,
     random: systemRandom,
@@ -81,7 +84,7 @@ function startLog(syncMs) {
       ({ code, message }) => ({ kind: code ?? message, atMs: clock.monotonicMs() }),
     );
   const finish = async (commits) => (await Promise.all([Promise.all(commits), clock.advance(600_000)]))[0];
-  return { stream, view: model.view, commit, finish };
+  return { log, stream, view: model.view, commit, finish };
 }
 
 const kindsOf = (ends) => [...new Set(ends.map(({ kind }) => kind))];
@@ -116,6 +119,40 @@ test('a group stays within the batch limit of a server', async () => {
   const { stream, commit, finish } = startLog(1);
   expect(kindsOf(await finish(times(1200, (at) => commit(at))))).toEqual(['committed']);
   expect(Math.max(...stream.requests)).toBe(501);
+});
+
+test('a server that syncs each message of a batch gets no group that would time out', async () => {
+  const { stream, commit, finish } = startLog(20, { syncUnit: 'message' });
+  const ends = await finish(times(500, (at) => commit(at)));
+  expect([kindsOf(ends), stream.timeouts]).toEqual([['committed'], 0]);
+});
+
+test('with syncs of 250 ms, a single server gets no commit twice', async () => {
+  const { stream, commit, finish } = startLog(250, { commitLostAfterMs: () => Infinity });
+  const ends = await finish([...times(200, () => commit('busy')), ...times(40, (at) => commit(at))]);
+  expect([kindsOf(ends), stream.timeouts]).toEqual([['committed'], 0]);
+});
+
+test('revoking many guards repeats no message', async () => {
+  const { log, stream, commit, finish } = startLog(100);
+  await finish([commit('a')]);
+  stream.guards = Object.fromEntries(times(64, (at) => [`$KV.s3._g.2.${at}`, 1]));
+  await finish([log.revokeGuards(1)]);
+  expect([stream.requests.length, stream.timeouts]).toEqual([2 + 64, 0]);
+});
+
+test('a commit that the view contradicts costs no sync', async () => {
+  const { stream, commit, finish } = startLog(100);
+  expect(kindsOf(await finish([commit('a').then(() => commit('a', 'absent'))]))).toEqual(['conflict']);
+  expect(stream.requests).toHaveLength(2);
+});
+
+test('the barrier of a request does not wait for the syncs of other commits', async () => {
+  const { log, stream, commit, finish } = startLog(100);
+  const barrier = log.barrier();
+  const committing = commit('a');
+  const passing = barrier.pass().then(() => stream.stored.length);
+  expect((await finish([passing, committing]))[0]).toBe(0);
 });
 
 test('writers of one key wait beyond the deadline without failing, and others pass them', async () => {

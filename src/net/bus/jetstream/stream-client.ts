@@ -209,14 +209,17 @@ export class StreamClient {
 
   /**
    * Makes pending requests end as `unanswered` when the stream elects a new leader, because a leader that
-   * steps down drops them silently. It is for callers that retry, and lasts as long as the connection.
+   * steps down drops them silently. So does a lost connection, until it is back. This is for callers that
+   * retry, and lasts as long as the connection.
    */
   failOnLeaderChange(): this {
+    const endAll = (reason: string): void => {
+      for (const end of this.#waiting) end({ kind: 'unanswered', reason });
+    };
     this.#connection.subscribe(`${LEADER_ELECTED}.${this.#stream}`, {
-      onMessage: () => {
-        for (const end of this.#waiting) end({ kind: 'unanswered', reason: 'the stream has a new leader' });
-      },
+      onMessage: () => endAll('the stream has a new leader'),
     });
+    this.#connection.onReconnect(() => endAll('the connection to NATS was interrupted'));
     return this;
   }
 

@@ -12,6 +12,7 @@ const REBUILD_SHARD = 'src/objects/repair/rebuild-shard.ts';
 const SHORT_READ = 'src/objects/read/short-read.ts';
 const ACKNOWLEDGEMENTS = 'src/metadata/leases/acknowledgements.ts';
 const BLOB_REFERENCES = 'src/metadata/blobs/blob-references.ts';
+const COMMIT_SENDER = 'src/metadata/log/commit-sender.ts';
 const DISCLOSURES = 'src/metadata/log/disclosures.ts';
 const METADATA_LOG = 'src/metadata/log/metadata-log.ts';
 const OBJECT_TABLE = 'src/metadata/tables/object-table.ts';
@@ -39,9 +40,11 @@ const failedPutAs = (outcome: string): SourceEdit =>
   after(OBJECT_TABLE, 'asOf,\n      })', `.catch(() => (${outcome}))`);
 
 const guardExpects = (sequence: string): SourceEdit => [
-  METADATA_LOG,
-  'guardMessage(guard, first?.beginsPair)',
-  `{ ...guardMessage(guard, first?.beginsPair), expectedSequence: ${sequence} }`,
+  COMMIT_SENDER,
+  'const sending = this.send(request, attempt);',
+  `const { feed } = this.#options;
+  if (request.messages.length > 1) request.messages[0].expectedSequence = ${sequence};
+  const sending = this.send(request, attempt);`,
 ];
 
 /** These are edits of the source already. Each is named after its description. */
@@ -195,9 +198,7 @@ const METADATA: Bugs = {
   // A writer trusts a refusal without checking whether its commit took place.
   'refusal-trusted': [[METADATA_LOG, 'const [first] = own;', 'const first = undefined;']],
   // A commit that is sent again has another message id.
-  'retry-with-new-id': [
-    [METADATA_LOG, 'append({ messageId: batch.messageId,', 'append({ messageId: batch.batchId,'],
-  ],
+  'retry-with-new-id': [[COMMIT_SENDER, 'append({ messageId,', 'append({ messageId: batch.batchId,']],
   // A read does not query the end of the stream.
   'stream-end-not-queried': [[METADATA_LOG, 'this.#extent.ask()', 'Promise.resolve(0)']],
   // A cached end of the stream is trusted although the log of the leader has advanced.
@@ -238,11 +239,11 @@ const METADATA: Bugs = {
       METADATA_LOG,
       'this.#areAsExpected(places)',
       `this.#areAsExpected(places.map((one) =>
-        one.expected === 'absent' && feed.truncatedTo === 0 ? { ...one, expected: 'any' } : one))`,
+        one.expected === 'absent' && this.#options.feed.truncatedTo === 0 ? { ...one, expected: 'any' } : one))`,
     ],
   ],
   // A commit relies on a guard that the view has not reached.
-  'guard-not-reached': [[METADATA_LOG, 'await feed?.reach(revision);', '']],
+  'guard-not-reached': [[COMMIT_SENDER, 'await this.#options.feed?.reach(revision);', '']],
   // A view retains nothing for snapshots when an object is deleted.
   'deletion-not-retained': [
     after(
