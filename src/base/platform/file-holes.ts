@@ -1,7 +1,9 @@
-// The system calls for holes in files. Node.js has none, so without the native core they answer as a file
-// system without holes does. A negative result is an error number.
+// The system calls for freeing space that Node.js lacks. Without the native core, those for holes answer as a
+// file system without holes does. A negative result is an error number.
 
+import { execFile } from 'node:child_process';
 import { constants } from 'node:os';
+import { promisify } from 'node:util';
 import { nativeCore } from '../native/addon.ts';
 
 /** Resolves with 0 when the bytes are free. */
@@ -12,4 +14,9 @@ export async function punchHole(descriptor: number, position: number, lengthByte
 /** Resolves with 1 or 0. */
 export async function isInHole(descriptor: number, position: number): Promise<number> {
   return nativeCore?.isInHole(descriptor, position) ?? -constants.errno.ENOTSUP;
+}
+
+/** Calls syncfs(2) through a program, which needs neither the native core nor a thread of Node's pool. */
+export async function syncFileSystem(path: string): Promise<void> {
+  await promisify(execFile)('sync', ['-f', '--', path]);
 }

@@ -15,7 +15,7 @@ import { nativeCore, type NativeCore } from '../native/addon.ts';
 import { makeDirectory, syncDirectory } from './atomic-file.ts';
 import { kindOfDevice } from './disk-kind-detection.ts';
 import { Limiter } from './limiter.ts';
-import { isInHole, punchHole } from './file-holes.ts';
+import { isInHole, punchHole, syncFileSystem } from './file-holes.ts';
 
 export const PAGE_BYTES = 4096;
 const { O_CREAT, O_EXCL, O_NOATIME, O_RDONLY, O_RDWR } = fs.constants;
@@ -48,6 +48,8 @@ export interface SpaceStat {
   readonly totalBytes: number;
   /** What an unprivileged process may still write. */
   readonly availableBytes: number;
+  /** The magic number of statfs(2). */
+  readonly type?: number;
 }
 
 export interface OpenFile {
@@ -108,6 +110,8 @@ export interface Files {
    * on a file system without direct I/O.
    */
   readUncached?(path: string): Promise<void>;
+  /** Commits a whole file system. Btrfs otherwise reports freed space only after up to 30 s. */
+  syncFileSystem?(path: string): Promise<void>;
   /** The kind of the disk that holds a path; undefined if it is unknown. */
   diskKindOf?(path: string): Promise<DiskKind | undefined>;
 }
@@ -343,6 +347,7 @@ async function readUncached(path: string): Promise<void> {
 
 const pathOperations: Omit<Files, 'open'> = {
   readUncached,
+  syncFileSystem,
   diskKindOf: async (path) => kindOfDevice((await promises.stat(path, { bigint: true })).dev),
   rename: (from, to) => promises.rename(from, to),
   unlink: (path) => promises.unlink(path),
@@ -351,7 +356,7 @@ const pathOperations: Omit<Files, 'open'> = {
   syncDirectory,
   statfs: async (path) => {
     const stat = await promises.statfs(path);
-    return { totalBytes: stat.blocks * stat.bsize, availableBytes: stat.bavail * stat.bsize };
+    return { totalBytes: stat.blocks * stat.bsize, availableBytes: stat.bavail * stat.bsize, type: stat.type };
   },
   identityOf: async (path) => {
     const { dev, ino } = await promises.stat(path, { bigint: true });

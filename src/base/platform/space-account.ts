@@ -253,6 +253,10 @@ export class SpaceAccount {
     return this.#last?.totalBytes ?? Infinity;
   }
 
+  get fileSystemType(): number | undefined {
+    return this.#last?.type;
+  }
+
   get reservedBytes(): number {
     return this.#counts.reservedBytes;
   }

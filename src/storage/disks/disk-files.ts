@@ -142,6 +142,11 @@ export class DiskFiles implements Files {
     return this.run(path, async () => this.#parts.files.readUncached?.(path), true);
   }
 
+  /** It also waits for the writes of other programs, so its duration says nothing about the disk. */
+  async syncFileSystem(path: string): Promise<void> {
+    await this.#parts.files.syncFileSystem?.(path);
+  }
+
   diskKindOf(path: string): Promise<DiskKind | undefined> {
     return this.run(path, async () => this.#parts.files.diskKindOf?.(path));
   }

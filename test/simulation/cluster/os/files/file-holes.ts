@@ -14,5 +14,7 @@ export function fileHolesOf(fs: object) {
           else reject(error);
         }),
       );
-  return { punchHole: systemCall('punchHole'), isInHole: systemCall('isInHole') };
+  // These disks report freed space at once.
+  const syncFileSystem = (): Promise<void> => Promise.resolve();
+  return { punchHole: systemCall('punchHole'), isInHole: systemCall('isInHole'), syncFileSystem };
 }
