@@ -27,10 +27,10 @@ export class StreamQueue {
   }
 
   /** Rejects with `overloaded`, and sends nothing, if the request gets its turn too late. */
-  async run<T>(request: () => Promise<T>): Promise<T> {
+  async run<T>(request: () => Promise<T>, turnTimeoutMs = TURN_TIMEOUT_MS): Promise<T> {
     const { nats, clock } = this.#connection;
     if (nats.info?.cluster !== undefined) return request();
-    const deadlineMs = clock.monotonicMs() + TURN_TIMEOUT_MS;
+    const deadlineMs = clock.monotonicMs() + turnTimeoutMs;
     await new Promise<void>((resolve) => {
       this.#waiting.push(resolve);
       this.#admit();

@@ -90,16 +90,12 @@ export class KvBucket {
       expectedSequence,
       tombstone: value === undefined,
     };
-    // The holder of a lease must learn of a failed renewal in time, so the wait in the queue counts.
-    const { clock } = this.#context;
-    const deadlineMs = clock.monotonicMs() + METADATA_RETRY_TIMEOUT_MS;
-    const leftMs = (): number => deadlineMs - clock.monotonicMs();
-    const isExpired = (): boolean => leftMs() <= 0;
+    // The holder of a lease must learn of a failed renewal in time. New keys give up earlier, so that an
+    // overload refuses them and keeps the queue short for the renewals.
+    const turnTimeoutMs = METADATA_RETRY_TIMEOUT_MS / (expectedSequence === 0 ? 4 : 2);
     let isFirst = true;
     return this.#retry(async (timeoutMs) => {
-      const outcome = await this.#queue.run(() =>
-        this.#client.append({ isExpired, ...message }, Math.min(timeoutMs, leftMs())),
-      );
+      const outcome = await this.#queue.run(() => this.#client.append(message, timeoutMs), turnTimeoutMs);
       if (outcome.kind === 'stored') return { kind: 'written', sequence: outcome.sequence };
       if (outcome.kind === 'full') throw this.#full(outcome.reason);
       if (outcome.kind === 'unanswered') {

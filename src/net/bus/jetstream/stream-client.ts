@@ -209,8 +209,8 @@ export class StreamClient {
 
   /**
    * Makes pending requests end as `unanswered` when the stream elects a new leader, because a leader that
-   * steps down drops them silently. So does a lost connection, until it is back. This is for callers that
-   * retry, and lasts as long as the connection.
+   * steps down drops them silently. They also end when a lost connection is back. This is for callers
+   * that retry, and lasts as long as the connection.
    */
   failOnLeaderChange(): this {
     const endAll = (reason: string): void => {

@@ -2,8 +2,10 @@
 
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { within } from '../../../../src/base/platform/clock.ts';
+import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { EventLog } from '../../../../src/features/events/event-log.ts';
 import { BacklogStream } from '../../../../src/features/webhooks/backlog-stream.ts';
+import { KvBucket } from '../../../../src/net/bus/jetstream/kv-bucket.ts';
 import { StreamAdmin } from '../../../../src/net/bus/jetstream/stream-admin.ts';
 import { StreamQueue } from '../../../../src/net/bus/stream-queue.ts';
 import { TestClock } from '../../../support/test-clock.ts';
@@ -37,6 +39,31 @@ test.each([
   await clock.advance(REQUESTS * SYNC_MS);
   expect((await all).filter(({ status }) => status === 'rejected').length).toBe(0);
   expect(seq).toBe(REQUESTS);
+});
+
+test('an overloaded KV bucket refuses new keys unsent, and still renews a lease', async () => {
+  const clock = new TestClock();
+  let seq = 0;
+  const request = (_subject, _payload, { timeout }) => {
+    seq += 1;
+    const data = Buffer.from(JSON.stringify({ seq }));
+    const reply = clock.sleep(seq * SYNC_MS - clock.monotonicMs()).then(() => ({ data }));
+    return within(clock, timeout, reply, () => new Error('timeout'));
+  };
+  jest.spyOn(StreamAdmin, 'open').mockResolvedValue({ ensureLike: async () => ({}) });
+  const nats = { info: {}, isClosed: () => false, isDraining: () => false };
+  const connection = { request, clock, nats, outbox: { turn: () => undefined } };
+  const settings = { bucket: 'leases', whenFull: 'forget' };
+  const bucket = new KvBucket({ connection, clock, random: systemRandom, settings });
+  const write = (expectedSequence) => bucket.write({ key: 'key', value: Buffer.of(1), expectedSequence });
+  const all = Promise.allSettled([...Array(256).fill(0), 1].map(write));
+  await clock.advance(60_000);
+  const ends = (await all).map(({ value, reason }) => value?.kind ?? reason.code);
+  expect(ends).toEqual(
+    Array(257)
+      .fill('written')
+      .fill('overloaded', seq - 1, 256),
+  );
 });
 
 test('a cluster gets all requests at once', () => {
