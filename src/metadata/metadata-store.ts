@@ -24,6 +24,7 @@ export type MetadataStore = Pick<
   | 'room'
   | 'enqueueRepair'
   | 'reached'
+  | 'formsGroups'
   | 'viewedBucket'
   | 'writePosition'
 >;

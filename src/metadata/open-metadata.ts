@@ -10,7 +10,11 @@ import { StreamAdmin } from '../net/bus/jetstream/stream-admin.ts';
 import { StreamClient } from '../net/bus/jetstream/stream-client.ts';
 import { WorkQueue } from '../net/bus/jetstream/work-queue.ts';
 import { requireKnownVersion } from '../contracts/cluster-version.ts';
-import { METADATA_REQUEST_TIMEOUT_MS, STREAM_MESSAGES_DEFAULT } from '../base/core/limits.ts';
+import {
+  METADATA_REQUEST_TIMEOUT_MS,
+  METADATA_RETRY_TIMEOUT_MS,
+  STREAM_MESSAGES_DEFAULT,
+} from '../base/core/limits.ts';
 import { systemFiles, type SpaceStat } from '../base/platform/files.ts';
 import type { Logger } from '../base/platform/log.ts';
 import type { Metrics } from '../base/platform/metrics.ts';
@@ -136,6 +140,12 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
   return plane;
 }
 
+/**
+ * A single server that does not answer a commit is almost always merely slow, and a repetition would add to
+ * its load. A node therefore waits for most of the deadline, and uses the rest to learn the outcome.
+ */
+const SINGLE_SERVER_TIMEOUT_MS = METADATA_RETRY_TIMEOUT_MS - METADATA_REQUEST_TIMEOUT_MS;
+
 async function openLog(
   options: MetadataOptions,
   parts: Pick<PlaneParts, 'view' | 'trust' | 'feed' | 'room' | 'admin'>,
@@ -147,6 +157,7 @@ async function openLog(
     hasReached: (node, upTo) => hasReached(connection, node, { stream: parts.view.stream, upTo }),
   });
   const peers = new PeerProof({ ...options, ...parts, disclosures }, () => log.extent());
+  const hasOneReplica = (): boolean => parts.admin.lastState(METADATA_STREAM)?.replicas.configured === 1;
   const log: MetadataLog = new MetadataLog({
     ...options,
     ...parts,
@@ -155,16 +166,16 @@ async function openLog(
     believesLeader: servers === 1 || options.believesLeader === true,
     disclosures,
     peerProof: peers,
-    syncUnit: () => {
-      if (parts.admin.lastState(METADATA_STREAM)?.replicas.configured !== 1) return 'shared';
-      // The oldest supported server is the only one that syncs each message of a batch.
-      return connection.nats.info?.version.startsWith('2.14.') === true ? 'message' : 'request';
-    },
-    // A single server loses a commit only with the connection. If it is merely slow, a repetition would
-    // add to its load.
+    hasOneReplica,
     commitLostAfterMs: () =>
-      servers === 1 && connection.nats.info?.cluster === undefined ? Infinity : METADATA_REQUEST_TIMEOUT_MS,
-    isViewDamaged: () => parts.view.damage !== undefined,
+      servers === 1 && connection.nats.info?.cluster === undefined
+        ? SINGLE_SERVER_TIMEOUT_MS
+        : METADATA_REQUEST_TIMEOUT_MS,
+    // A group is checked against the view, where one corrupt row would fail all of it. With one replica,
+    // nats-server 2.14 syncs each message of a batch, so a large one would time out.
+    allowsGroups: () =>
+      parts.view.damage === undefined &&
+      !(hasOneReplica() && connection.nats.info?.version.startsWith('2.14.') === true),
   });
   return { log, disclosures, peers };
 }

@@ -351,6 +351,11 @@ export class StreamMetadata {
     return this.#parts.peers;
   }
 
+  /** Whether concurrent commits can share one request to the stream now. */
+  get formsGroups(): boolean {
+    return this.#parts.log.formsGroups;
+  }
+
   /** The sequence of the last commit that has reached this node. Later ones may exist. */
   get localSequence(): number {
     return this.#parts.feed.position;

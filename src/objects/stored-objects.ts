@@ -18,7 +18,7 @@ import type { Restorer } from './restore/restorer.ts';
 
 export function createObjectStore(context: ReadContext): ObjectStore {
   const running = { gets: 0 };
-  const deletions = new BulkDeletions();
+  const deletions = new BulkDeletions(() => context.metadata.formsGroups);
   return {
     put: (request, body, signal) => putObject(context, request, body, signal),
     get: (request) => getObject(context, request, running),

@@ -222,6 +222,8 @@ export class MemoryMetadata implements MetadataStore {
 
   async reclaimed(): Promise<void> {}
 
+  formsGroups = true;
+
   async reached(): Promise<boolean> {
     return true;
   }

@@ -185,7 +185,7 @@ export const STREAMS_PER_CONNECTION_MAX = 384;
  * memory instead (src/net/admission/).
  */
 export const OPERATIONS_RUNNING_MAX = 256;
-/** Operations of one node that wait for a slot; further ones get SlowDown. */
+/** The reads, and likewise the changes, that wait for a slot of one node; further ones get SlowDown. */
 export const OPERATIONS_WAITING_MAX = 2048;
 /** The queue timeout. Callers time out after 30 to 60 s, and a later reply is wasted work. */
 export const OPERATION_WAIT_MAX_MS = 10_000;

@@ -21,12 +21,7 @@ const REPLICATED_SINGLES_MAX = 32;
 const BATCH_SYNCS = 6;
 /** By default, a server refuses a batch of more than 1,000 messages. */
 const GROUP_MESSAGES_MAX = 500;
-/** The limit for a server that also syncs each message of a batch. */
-const SYNCED_MESSAGES_MAX = 32;
 const GROUP_BYTES_MAX = 1024 * 1024;
-
-/** What the server of the stream syncs in turn. `shared`: concurrent requests share the syncs of Raft. */
-export type SyncUnit = 'shared' | 'request' | 'message';
 
 interface QueuedTry {
   readonly places: readonly { readonly subject: string; readonly record: Uint8Array | undefined }[];
@@ -39,7 +34,7 @@ interface QueueParts<Try extends QueuedTry, Outcome> {
   readonly mayJoinGroup: (one: Try) => boolean;
   /** Whether the try is an atomic batch even when it goes alone. */
   readonly isBatch: (one: Try) => boolean;
-  readonly syncUnit: () => SyncUnit;
+  readonly hasOneReplica: () => boolean;
 }
 
 /** The tries in the order of their arrival, each with the function that settles it. */
@@ -69,11 +64,11 @@ export class CommitQueue<Try extends QueuedTry, Outcome> {
   }
 
   #syncsOf(one: Try): number {
-    return this.#parts.syncUnit() !== 'shared' && this.#parts.isBatch(one) ? BATCH_SYNCS : 1;
+    return this.#parts.hasOneReplica() && this.#parts.isBatch(one) ? BATCH_SYNCS : 1;
   }
 
   #fits(one: Try): boolean {
-    const syncsMax = this.#parts.syncUnit() === 'shared' ? REPLICATED_SINGLES_MAX : SINGLE_SYNCS_MAX;
+    const syncsMax = this.#parts.hasOneReplica() ? SINGLE_SYNCS_MAX : REPLICATED_SINGLES_MAX;
     return this.#singleSyncs + this.#syncsOf(one) <= syncsMax;
   }
 
@@ -118,7 +113,6 @@ export class CommitQueue<Try extends QueuedTry, Outcome> {
   /** Does nothing if the tries fit into one round of single ones, which a fast disk stores sooner. */
   #startGroup(waiting: Waiting<Try, Outcome>): void {
     const isMember = this.#memberTest();
-    const messagesMax = this.#parts.syncUnit() === 'message' ? SYNCED_MESSAGES_MAX : GROUP_MESSAGES_MAX;
     const group: Try[] = [];
     let [messages, bytes, syncs] = [0, 0, 0];
     for (const one of waiting.keys()) {
@@ -127,7 +121,7 @@ export class CommitQueue<Try extends QueuedTry, Outcome> {
       syncs += this.#syncsOf(one);
       messages += one.places.length;
       for (const { record } of one.places) bytes += record?.length ?? 0;
-      if (messages >= messagesMax || bytes >= GROUP_BYTES_MAX) break;
+      if (messages >= GROUP_MESSAGES_MAX || bytes >= GROUP_BYTES_MAX) break;
     }
     if (syncs <= SINGLE_SYNCS_MAX) return;
     const sending = this.#sendGroup(group);

@@ -4,8 +4,8 @@
 // commit passes one queue (commit-queue.ts). The time in it counts only while the stream stores no commit.
 //
 // Invariants:
-//   1. All tries of a commit carry the same message id, so the stream stores the commit once. No try is sent
-//      after the deadline, which ends before the stream forgets the id.
+//   1. All tries of a commit carry the same message id, so the stream stores a lone message once. No try is
+//      sent after the deadline, which ends before the stream forgets the id.
 //   2. `committed` means that the leader acknowledged the commit, or that the feed of the local view
 //      delivered it.
 //   3. A refusal alone decides nothing, because a partitioned leader refuses what its successor accepts. The
@@ -37,7 +37,7 @@ import {
 } from '../records/commits.ts';
 import type { Disclosures } from './disclosures.ts';
 import type { PeerProof } from './peer-proof.ts';
-import { CommitQueue, type SyncUnit } from './commit-queue.ts';
+import { CommitQueue } from './commit-queue.ts';
 import { CommitSender, CONFLICT, type OutgoingCommit, type TryOutcome } from './commit-sender.ts';
 import { Guards } from './guards.ts';
 import { SharedBarriers } from './shared-barriers.ts';
@@ -63,10 +63,10 @@ export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'>, Run
   readonly feed?: Pick<ViewFeed, 'position' | 'reach' | 'recordAt' | 'tombstoneAt' | 'truncatedTo' | 'watch'>;
   readonly disclosures?: Disclosures;
   readonly peerProof?: Pick<PeerProof, 'ask'>;
-  /** Default: `shared`. */
-  readonly syncUnit?: () => SyncUnit;
+  /** Whether the stream has one replica, whose server syncs each request in turn. */
+  readonly hasOneReplica?: () => boolean;
   readonly commitLostAfterMs?: () => number;
-  readonly isViewDamaged?: () => boolean;
+  readonly allowsGroups?: () => boolean;
 }
 
 export class MetadataLog {
@@ -98,16 +98,16 @@ export class MetadataLog {
       refuse: () => this.#refuse(),
       mark: () => this.mark(),
     });
-    const { syncUnit = () => 'shared' } = options;
-    this.#answers = new SharedBarriers(() => syncUnit() === 'shared');
+    const { hasOneReplica = () => false } = options;
+    this.#answers = new SharedBarriers(() => !hasOneReplica());
     this.#guards = new Guards(options, () => this.#begin('barrier'), this.#answers);
     this.#sender = new CommitSender(options, this.#guards, this.#answers);
     this.#queue = new CommitQueue({
       sendAlone: (pending) => this.#tryAlone(pending),
       sendGroup: (group) => this.#tryTogether(group),
-      mayJoinGroup: (pending) => this.#mayJoinGroup(pending),
+      mayJoinGroup: ({ groupsLeft }) => groupsLeft > 0 && this.formsGroups,
       isBatch: ({ places }) => needBatch(places),
-      syncUnit,
+      hasOneReplica,
     });
     this.#retries = options.metrics.counter(
       'predastore_metadata_retries_total',
@@ -287,13 +287,10 @@ export class MetadataLog {
     return present(outcome, 'the outcome of a try');
   }
 
-  /**
-   * A group is checked against the view, where one corrupt row would fail all of it. Once the reserve is in
-   * use, each commit checks the capacity by itself.
-   */
-  #mayJoinGroup({ groupsLeft }: Pending): boolean {
-    const { feed, room, isViewDamaged } = this.#options;
-    return groupsLeft > 0 && feed !== undefined && !room.isFull && isViewDamaged?.() !== true;
+  /** Once the reserve is in use, each commit goes alone and checks the capacity by itself. */
+  get formsGroups(): boolean {
+    const { feed, room, allowsGroups } = this.#options;
+    return feed !== undefined && !room.isFull && allowsGroups?.() !== false;
   }
 
   /** Counts a try. */

@@ -25,6 +25,9 @@ import type { BulkOperation, RemoveOutcome, RemoveRequest } from '../object-stor
 
 export class BulkDeletions {
   readonly #slots = new Limiter(BULK_DELETIONS_MAX, Infinity);
+  /** Without groups, other commits would wait for the syncs of every running deletion. */
+  readonly #slotsWithoutGroups = new Limiter(CONCURRENT_DELETIONS_MAX, Infinity);
+  readonly #formsGroups: () => boolean;
   readonly #targets = new KeyLocks();
   readonly #operations = new KeyLocks();
   readonly #accounts = new KeyLocks();
@@ -32,6 +35,10 @@ export class BulkDeletions {
   readonly #keys = new Map<string, Limiter>();
   readonly #outages = new WeakMap<BulkOperation, unknown>();
   #begun = 0;
+
+  constructor(formsGroups: () => boolean) {
+    this.#formsGroups = formsGroups;
+  }
 
   /** A request without `bulk` runs at once. */
   run(request: RemoveRequest, remove: () => Promise<RemoveOutcome>): Promise<RemoveOutcome> {
@@ -76,7 +83,7 @@ export class BulkDeletions {
       return this.#accounts.run([account], async () => {
         this.#begun += 1;
         if (this.#begun % CONCURRENT_DELETIONS_MAX === 0) await nextTurn();
-        return this.#slots.acquire();
+        return (this.#formsGroups() ? this.#slots : this.#slotsWithoutGroups).acquire();
       });
     });
   }

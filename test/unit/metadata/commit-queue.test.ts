@@ -14,7 +14,7 @@ const UNANSWERED = { kind: 'unanswered', reason: 'timeout' };
 const record = Buffer.from('{}');
 const times = (length, make) => Array.from({ length }, (_, at) => make(at));
 
-function startLog(syncMs, { syncUnit = 'request', commitLostAfterMs } = {}) {
+function startLog(syncMs, { commitLostAfterMs } = {}) {
   const clock = new TestClock();
   const model = new ModelFeed(clock);
   const stream = {
@@ -47,8 +47,7 @@ function startLog(syncMs, { syncUnit = 'request', commitLostAfterMs } = {}) {
   const log = new MetadataLog({
     client: {
       append: (message, timeoutMs) => request([message], 1, timeoutMs),
-      appendBatch: ({ messages }, timeoutMs) =>
-        request(messages, BATCH_SYNCS + (syncUnit === 'message' ? messages.length : 0), timeoutMs),
+      appendBatch: ({ messages }, timeoutMs) => request(messages, BATCH_SYNCS, timeoutMs),
       extent: async () => ({ kind: 'extent', lastSequence: stream.stored.length }),
       info: async () => ({ kind: 'info', info: { state: { last_seq: Infinity, subjects: stream.guards } } }),
       last: async (subject) =>
@@ -69,9 +68,9 @@ function startLog(syncMs, { syncUnit = 'request', commitLostAfterMs } = {}) {
         throw new Error('no room');
       },
     },
-    syncUnit: () => syncUnit,
+    hasOneReplica: () => true,
     commitLostAfterMs,
-    isViewDamaged: () => stream.isViewDamaged,
+    allowsGroups: () => !stream.isViewDamaged,
     clock,
     random: systemRandom,
     logger: silentLogger,
@@ -121,14 +120,8 @@ test('a group stays within the batch limit of a server', async () => {
   expect(Math.max(...stream.requests)).toBe(501);
 });
 
-test('a server that syncs each message of a batch gets no group that would time out', async () => {
-  const { stream, commit, finish } = startLog(20, { syncUnit: 'message' });
-  const ends = await finish(times(500, (at) => commit(at)));
-  expect([kindsOf(ends), stream.timeouts]).toEqual([['committed'], 0]);
-});
-
 test('with syncs of 250 ms, a single server gets no commit twice', async () => {
-  const { stream, commit, finish } = startLog(250, { commitLostAfterMs: () => Infinity });
+  const { stream, commit, finish } = startLog(250, { commitLostAfterMs: () => 6_000 });
   const ends = await finish([...times(200, () => commit('busy')), ...times(40, (at) => commit(at))]);
   expect([kindsOf(ends), stream.timeouts]).toEqual([['committed'], 0]);
 });

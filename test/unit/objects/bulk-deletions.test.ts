@@ -69,6 +69,13 @@ test('all requests together run one batch of deletions at once', async () => {
   for (const { result } of await Promise.all(requests)) expect(result.Deleted).toHaveLength(600);
 });
 
+test('while commits cannot share a batch, few deletions are ahead of other writers', async () => {
+  const node = await startNode();
+  node.metadata.formsGroups = false;
+  const [, rounds] = await Promise.all([node.deleteKeys(keysOf('k', 40)), node.rounds()]);
+  expect(sizesOf(rounds)).toEqual([16, 16, 8]);
+});
+
 test('other requests run while a batch of deletions begins', async () => {
   const node = await startNode();
   const deleting = node.deleteKeys(keysOf('k', 500));
