@@ -29,9 +29,15 @@ export class Content {
   #pages: Buffer[] = [];
   #sizeBytes = 0;
   #holes = 0;
+  #cutFromBytes = 0;
 
   get sizeBytes(): number {
     return this.#sizeBytes;
+  }
+
+  /** The largest size since the file was last empty. */
+  get peakBytes(): number {
+    return Math.max(this.#sizeBytes, this.#cutFromBytes);
   }
 
   get holeBytes(): number {
@@ -61,6 +67,7 @@ export class Content {
     copy.#pages = [...this.#pages];
     copy.#sizeBytes = this.#sizeBytes;
     copy.#holes = this.#holes;
+    copy.#cutFromBytes = this.#cutFromBytes;
     return copy;
   }
 
@@ -123,6 +130,7 @@ export class Content {
   /** Grows by zeros, or cuts off. */
   resize(sizeBytes: number): void {
     if (sizeBytes < this.#sizeBytes) {
+      this.#cutFromBytes = sizeBytes === 0 ? 0 : this.peakBytes;
       const cutOff = this.#pages.splice(Math.ceil(sizeBytes / PAGE_BYTES));
       this.#holes -= cutOff.filter((page) => page === HOLE).length;
       const within = sizeBytes % PAGE_BYTES;

@@ -155,12 +155,17 @@ function fingerprintIn(directory: DirectoryNode): string {
   return entries.sort().join(';');
 }
 
+/** The magic numbers of statfs(2). */
+export const [EXT4, BTRFS] = [0xef53, 0x9123683e];
+
 /** Disks made so far. */
 let lives = 1;
 
 export class SimulatedDisk {
   /** How many bytes fit; files only. */
   capacityBytes = Infinity;
+  /** If false, holes and truncation free nothing although `stat` says so, as on Btrfs at its worst. */
+  freesInPlace = true;
   /** Grows with every change of what a crash could leave. */
   version = 0;
   /** Grows with every change of what survives whatever a crash takes. */
@@ -179,6 +184,7 @@ export class SimulatedDisk {
   crash(loss: Loss): SimulatedDisk {
     const after = new SimulatedDisk();
     after.capacityBytes = this.capacityBytes;
+    after.freesInPlace = this.freesInPlace;
     after.#numbers = this.#numbers;
     const changes = loss.journal ? this.#pendingSequences() : [];
     const lastKept = loss.journal ? changes[loss.keepChanges(changes.length) - 1] : undefined;
@@ -205,7 +211,8 @@ export class SimulatedDisk {
   usedBytes(): number {
     let bytes = 0;
     for (const node of this.nodes())
-      if (node.kind === 'file') bytes += node.live.sizeBytes - node.live.holeBytes;
+      if (node.kind === 'file')
+        bytes += !this.freesInPlace ? node.live.peakBytes : node.live.sizeBytes - node.live.holeBytes;
     return bytes;
   }
 

@@ -8,7 +8,7 @@ import {
   type OpenMode,
   type SpaceStat,
 } from '../../src/base/platform/files.ts';
-import { systemError, type FileNode, type SimulatedDisk } from './disk.ts';
+import { BTRFS, EXT4, systemError, type FileNode, type SimulatedDisk } from './disk.ts';
 import type { Stepper } from './world.ts';
 
 export type DiskOperation =
@@ -62,6 +62,10 @@ export class DiskPort {
   /** Told of every write when it is asked for. */
   onWrite: (written: Written) => void = () => undefined;
   hasHoles = true;
+  /** What `statfs` names instead of the true file system. */
+  type: number | undefined;
+  /** If defined, `statfs` reports at least this much as used until the file system is synced. */
+  reportedBytes: number | undefined;
   calls = 0;
 
   constructor(disk: SimulatedDisk, stepper: Stepper) {
@@ -124,8 +128,14 @@ export class SimulatedFiles implements Files {
     const { disk } = this.#port;
     return this.#port.run('statfs', path, () => {
       const totalBytes = disk.capacityBytes === Infinity ? 2 ** 50 : disk.capacityBytes;
-      return { totalBytes, availableBytes: Math.max(0, totalBytes - disk.usedBytes()) };
+      const { reportedBytes, type = disk.freesInPlace ? EXT4 : BTRFS } = this.#port;
+      const usedBytes = Math.max(disk.usedBytes(), reportedBytes ?? 0);
+      return { totalBytes, availableBytes: Math.max(0, totalBytes - usedBytes), type };
     });
+  }
+
+  async syncFileSystem(): Promise<void> {
+    this.#port.reportedBytes &&= this.#port.disk.usedBytes();
   }
 
   identityOf(path: string): Promise<string> {

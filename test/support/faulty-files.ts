@@ -54,7 +54,7 @@ export class FaultyFiles implements Files {
 
   async statfs(path: string): Promise<{ availableBytes: number; totalBytes: number }> {
     this.#note('statfs', path);
-    return this.space ?? systemFiles.statfs(path);
+    return { ...(await systemFiles.statfs(path)), ...this.space };
   }
 
   identityOf(path: string): Promise<string> {

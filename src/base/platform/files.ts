@@ -356,7 +356,11 @@ const pathOperations: Omit<Files, 'open'> = {
   syncDirectory,
   statfs: async (path) => {
     const stat = await promises.statfs(path);
-    return { totalBytes: stat.blocks * stat.bsize, availableBytes: stat.bavail * stat.bsize, type: stat.type };
+    return {
+      totalBytes: stat.blocks * stat.bsize,
+      availableBytes: stat.bavail * stat.bsize,
+      type: stat.type,
+    };
   },
   identityOf: async (path) => {
     const { dev, ino } = await promises.stat(path, { bigint: true });

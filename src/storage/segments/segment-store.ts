@@ -102,6 +102,7 @@ class SegmentStore implements DiskStore {
     const reclaimer = new SegmentReclaimer({
       ...this.#parts,
       files: options.files,
+      directory: options.directory,
       logger: options.logger,
       nonces: this.#nonces,
       access: this.#access,

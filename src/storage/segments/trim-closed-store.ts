@@ -9,7 +9,7 @@ import { ifExists } from '../../base/platform/if-exists.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { isWorthTrimming } from './compaction/reclaim-policy.ts';
 import { SegmentLayout } from './compaction/segment-layout.ts';
-import { SegmentTrimmer } from './compaction/segment-trimmer.ts';
+import { SegmentTrimmer, commitFreedSpace } from './compaction/segment-trimmer.ts';
 import { isLocked } from './directory-lock.ts';
 import { holdsSegments, INDEX_DIRECTORY } from './store-directory.ts';
 import type { SegmentStoreOptions } from './store-options.ts';
@@ -45,13 +45,14 @@ async function trimUntil(parts: StoreParts, hasRoom: () => Promise<boolean>): Pr
   } finally {
     await indexFile?.close();
   }
-  const trimmer = new SegmentTrimmer(files);
+  const trimmer = new SegmentTrimmer(files, segments.freesInPlace);
   const candidates = [...segments.all()].filter((segment) => isWorthTrimming(segment, 'full'));
   for (const segment of candidates.sort((one, other) => other.deadBytes - one.deadBytes)) {
     const { liveShards } = index.lateTotalsOf(segment.number) ?? segment.totals;
     const watch = { liveShards, removedRows: new Set<number>(), takeDurable: () => Promise.resolve([]) };
     const layout = await ifExists(SegmentLayout.read({ files, index, keys }, segment, watch));
     if (layout !== undefined) await trimmer.trim(layout, 'everything');
+    if (!segments.freesInPlace) await commitFreedSpace(parts.options);
     if (await hasRoom()) return;
   }
 }

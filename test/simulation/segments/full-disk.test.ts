@@ -12,6 +12,7 @@ import { gather } from '../../support/portions.ts';
 import { bytesOf, hashOf, keyOf, load, store } from '../../support/segment-stores.ts';
 import { TestClock } from '../../support/test-clock.ts';
 import { Chance } from '../chance.ts';
+import { BTRFS, EXT4 } from '../disk.ts';
 import { SimulatedFiles } from '../files.ts';
 import { keepEverything, loseEverything, lossByChance } from '../loss.ts';
 import { simulatedTables } from '../tables.ts';
@@ -29,13 +30,15 @@ function closedOptions({ port }) {
 }
 
 /** A store that its writers have filled to the watermark. */
-async function fullStore(hasHoles, sizes) {
+async function fullStore(hasHoles, sizes, { freesInPlace = true, type = EXT4, options = OPTIONS } = {}) {
   const disk = emptyDisk();
+  disk.freesInPlace = freesInPlace;
   disk.capacityBytes = DISK_BYTES;
   const bench = benchAtOnce(disk, 1);
   bench.port.hasHoles = hasHoles;
+  bench.port.type = type;
   const clock = new TestClock();
-  const shards = await openOn(engine, bench, { ...OPTIONS, clock });
+  const shards = await openOn(engine, bench, { ...options, clock });
   const live = new Map();
   let next = 0;
   const put = async () => {
@@ -84,6 +87,20 @@ async function expectNoFreedWinner(bench) {
     }
   }
   await inspection.close();
+}
+
+/** Compacts, and returns what power cuts at each step would have left. */
+async function crashImagesOfCompaction({ disk, bench, shards }, chance) {
+  const images = new Map();
+  bench.port.fault = () => {
+    for (const loss of [loseEverything, keepEverything, lossByChance(chance)]) {
+      const image = disk.crash(loss);
+      images.set(image.fingerprint(), image);
+    }
+  };
+  await shards.compact();
+  expect(images.size).toBeGreaterThan(30);
+  return images.values();
 }
 
 describe.each([
@@ -183,16 +200,8 @@ describe.each([
     await shards.compact();
     await fill();
     await remove((number) => number % 5 === 0 || number % 8 >= 6);
-    const [chance, images] = [new Chance(1), new Map()];
-    bench.port.fault = () => {
-      for (const loss of [loseEverything, keepEverything, lossByChance(chance)]) {
-        const image = disk.crash(loss);
-        images.set(image.fingerprint(), image);
-      }
-    };
-    await shards.compact();
-    expect(images.size).toBeGreaterThan(30);
-    for (const image of images.values()) {
+    const chance = new Chance(1);
+    for (const image of await crashImagesOfCompaction({ disk, bench, shards }, chance)) {
       const after = benchAtOnce(image, 2);
       after.port.hasHoles = hasHoles;
       const reopened = await openOn(engine, after, OPTIONS);
@@ -206,6 +215,74 @@ describe.each([
       await reopened.close();
     }
   }, 120_000);
+});
+
+describe('a full disk on which holes and truncation free nothing', () => {
+  const options = { ...OPTIONS, segmentBytesMax: 100_000, watermarks: { nearFull: 0.3, full: 0.12 } };
+  const fullOf = (sizes, type = BTRFS) => fullStore(true, sizes, { freesInPlace: false, type, options });
+  const isFifth = (number) => number % 5 === 1;
+
+  test.each(Object.keys(SIZES))('frees a scattered fifth of its %s shards for new ones', async (name) => {
+    const { disk, bench, shards, live, fill, remove } = await fullOf(SIZES[name]);
+    const fullBytes = shards.totals().liveBytes;
+    bench.port.reportedBytes = disk.usedBytes();
+    await remove(isFifth);
+    const deletedBytes = fullBytes - shards.totals().liveBytes;
+    // Segments with little dead space are copied only as writes need the room.
+    for (let round = 0; round < 15; round += 1) {
+      expect(await shards.compact()).toMatchObject({ failedSegments: 0 });
+      await fill();
+    }
+    expect(fullBytes - shards.totals().liveBytes).toBeLessThan(0.15 * deletedBytes);
+    await expectLive(shards, live);
+  });
+
+  test('recovers from the holes of a release that has trusted them', async () => {
+    const { disk, bench, shards, live, remove } = await fullOf(SIZES.large, EXT4);
+    await remove((number) => number % 4 === 1);
+    await shards.close();
+    await trimClosedStore(closedOptions(bench));
+    expect(disk.file(`${FIRST}.seg`).live.holeBytes).toBeGreaterThan(0);
+    const usedBytes = disk.usedBytes();
+    expect(usedBytes).toBeGreaterThan(0.8 * DISK_BYTES);
+    const reopened = await openOn(engine, benchAtOnce(disk, 2), options);
+    expect(reopened.totals().deadBytes).toBeGreaterThan(150_000);
+    await reopened.compact();
+    expect(disk.usedBytes()).toBeLessThan(usedBytes - 150_000);
+    await expectLive(reopened, live);
+  });
+
+  test('loses neither a shard nor the count of dead bytes after a power cut at any step', async () => {
+    const { disk, bench, shards, live, remove } = await fullOf(SIZES.mixed);
+    await remove(isFifth);
+    for (const image of await crashImagesOfCompaction({ disk, bench, shards }, new Chance(1))) {
+      const reopened = await openOn(engine, benchAtOnce(image, 2), options);
+      const { liveBytes, deadBytes, segments } = reopened.totals();
+      expect(image.usedBytes() - liveBytes - deadBytes).toBeLessThan(segments * 8192 + 4096);
+      await expectLive(reopened, live);
+      await reopened.close();
+    }
+  }, 120_000);
+
+  test("keeps the metadata's room if a segment is too large to copy", async () => {
+    const { disk, shards, remove } = await fullStore(true, SIZES.large, { freesInPlace: false, type: BTRFS });
+    await remove(isFifth);
+    await shards.compact();
+    expect(disk.usedBytes()).toBeLessThan(0.975 * DISK_BYTES);
+    expect(shards.totals().stuckBytes).toBeGreaterThan(200_000);
+  });
+});
+
+test.each([
+  ['truncation', false, 60_000],
+  ['holes', true, 0],
+])('an unknown file system gets %s if a segment is too large to copy', async (_name, hasHoles, freeBytes) => {
+  const { shards, live, put, remove, leaveFree } = await fullStore(hasHoles, SIZES.large, { type: 1 });
+  leaveFree(freeBytes);
+  await remove((number) => number % 3 === 1);
+  await shards.compact();
+  await put();
+  await expectLive(shards, live);
 });
 
 test('holes free large shards without copying, and a restart does not count them as dead', async () => {

@@ -4,7 +4,8 @@
 // Invariants:
 //   P1. A segment is trimmed or copied only if it is retired and has no writer.
 //   P2. An interrupted pass leaves at worst dead copies. The next pass starts from the state of the index.
-//   P3. A segment is not copied while holes can free its space.
+//   P3. A segment is not copied while holes are known to free its space. Where they may free nothing, it
+//       gets holes only if it cannot be copied.
 //   P4. A segment that cannot be copied is set aside, so it never blocks the others.
 
 import { PredastoreError, messageOf } from '../../../base/core/errors.ts';
@@ -181,12 +182,12 @@ export class Compactor {
   }
 
   async #runPass(): Promise<CompactionReport> {
-    const { segments, space } = this.#parts;
+    const { segments, space, reclaimer } = this.#parts;
     const report = { segments: 0, shards: 0, bytes: 0, stuckShards: 0, failedSegments: 0 };
     for (let isFirst = true; !this.#isStopping(); isFirst = false) {
       await this.#abandonIdleWriters();
       await segments.idle();
-      await space.refresh();
+      await (isFirst ? space.refresh() : reclaimer.measureRoom());
       const need = this.#usefulNeed();
       this.#forgetSetAside(isFirst);
       const rollBytes =
@@ -246,8 +247,10 @@ export class Compactor {
   }
 
   #canTrim(segment: Segment, need: Need): boolean {
+    const { segments, reclaimer } = this.#parts;
+    const wantsHoles = segments.freesInPlace || this.#setAside.has(segment);
     // A reader of a deleted shard keeps its segment from being removed, but not from being trimmed.
-    const isPossible = this.#parts.reclaimer.hasHoles || segment.totals.liveShards === 0;
+    const isPossible = (wantsHoles && reclaimer.hasHoles) || segment.totals.liveShards === 0;
     return isPossible && isAtRest(segment) && isWorthTrimming(segment, need);
   }
 

@@ -6,6 +6,8 @@
 //       until its last shard has moved.
 //   W2. Otherwise it is copied from its end in batches, and truncated after each. No further batch begins
 //       until that has returned the borrowed room. A segment of any size thus needs room for one shard.
+//   W3. Where truncation may free nothing, a batch borrows the metadata's room only if all the rest of its
+//       segment fits too. Such a rest is not truncated, so that a restart still finds its dead bytes.
 
 import { sumOf } from '../../../base/core/amounts.ts';
 import { errorCodeOf } from '../../../base/core/errors.ts';
@@ -13,7 +15,7 @@ import { MIB } from '../../../base/core/limits.ts';
 import { onDisk } from '../disk-errors.ts';
 import type { Segment } from '../write/segment.ts';
 import { SegmentLayout, type Piece } from './segment-layout.ts';
-import { SegmentTrimmer } from './segment-trimmer.ts';
+import { SegmentTrimmer, commitFreedSpace, type CommitParts } from './segment-trimmer.ts';
 import { ShardMover, type MoveStepCallback, type ShardMoverParts } from './shard-mover.ts';
 import type { ByteRange } from '../../../base/core/body.ts';
 
@@ -33,7 +35,7 @@ const BATCH_BYTES_MAX = 32 * MIB;
 const BATCH_FRACTION_MAX = 1 / 256;
 
 export class SegmentReclaimer {
-  readonly #parts: ShardMoverParts;
+  readonly #parts: ShardMoverParts & CommitParts;
   readonly #mover: ShardMover;
   readonly #trimmer: SegmentTrimmer;
   /**
@@ -41,14 +43,21 @@ export class SegmentReclaimer {
    */
   readonly #stuckRows = new WeakMap<Segment, readonly ByteRange[]>();
 
-  constructor(parts: ShardMoverParts) {
+  constructor(parts: ShardMoverParts & CommitParts) {
     this.#parts = parts;
     this.#mover = new ShardMover(parts);
-    this.#trimmer = new SegmentTrimmer(parts.files);
+    this.#trimmer = new SegmentTrimmer(parts.files, parts.segments.freesInPlace);
   }
 
   get hasHoles(): boolean {
     return this.#trimmer.hasHoles;
+  }
+
+  /** Measures the room after bytes were freed. */
+  async measureRoom(): Promise<void> {
+    const { segments, space } = this.#parts;
+    if (!segments.freesInPlace && space.pressure !== 'none') await commitFreedSpace(this.#parts);
+    await space.refresh();
   }
 
   /** Frees what needs no copying. */
@@ -77,24 +86,30 @@ export class SegmentReclaimer {
   async #copyFromEnd(layout: SegmentLayout, { afterStep, isWanted }: CopyPlan): Promise<ReclaimOutcome> {
     const { space, segments } = this.#parts;
     const { segment } = layout;
+    const { freesInPlace } = segments;
     segments.moveOnlyBeyond(segment);
     if (await this.#isStillStuck(segment, afterStep)) return { kind: 'damaged' };
     for (let batch: readonly Piece[] = []; ;) {
-      if ((await this.#trimmer.trim(layout, 'ends')) === 'pinned') return { kind: 'pinned' };
+      await layout.update();
+      if (freesInPlace || bytesOf(layout.pieces) > space.roomFor('compaction')) {
+        if ((await this.#trimmer.trim(layout, 'ends')) === 'pinned') return { kind: 'pinned' };
+        await this.measureRoom();
+      }
       const stuckRows = batch.filter(({ shards }) => shards > 0).map(({ rows }) => rows);
       if (stuckRows.length > 0) {
         this.#stuckRows.set(segment, stuckRows);
         return { kind: 'damaged' };
       }
-      await space.refresh();
-      if (layout.pieces.length === 0 || !isWanted()) return { kind: 'done' };
+      if (layout.pieces.length === 0 || (freesInPlace && !isWanted())) return { kind: 'done' };
       const room = space.roomFor('compaction');
       const bytesMax = Math.min(BATCH_BYTES_MAX, space.totalBytes * BATCH_FRACTION_MAX, room / 4);
       batch = layout.lastPieces(bytesMax);
-      const neededBytes = sumOf(batch, ({ bytes }) => bytes);
+      const borrowing = freesInPlace || bytesOf(batch) <= space.roomFor('copies') ? batch : layout.pieces;
+      const neededBytes = bytesOf(borrowing);
       if (neededBytes > room) return { kind: 'no-room', neededBytes };
       // A slow reader would keep the metadata's room borrowed.
-      if (neededBytes > space.roomFor('copies') && isBeingRead(segment, batch)) return { kind: 'pinned' };
+      const isRead = freesInPlace ? isBeingRead(segment, batch) : segment.pinned.length > 0;
+      if (neededBytes > space.roomFor('copies') && isRead) return { kind: 'pinned' };
       await this.#mover.move(segment, { use: 'compaction', afterStep, rows: batch.map(({ rows }) => rows) });
     }
   }
@@ -122,6 +137,10 @@ export class SegmentReclaimer {
       segments.releaseReader(segment);
     }
   }
+}
+
+function bytesOf(pieces: readonly Piece[]): number {
+  return sumOf(pieces, ({ bytes }) => bytes);
 }
 
 function isBeingRead({ pinned }: Segment, pieces: readonly Piece[]): boolean {

@@ -7,9 +7,12 @@
 //   T2. A dead copy that outranks its live shard keeps its fragments until its row is durably gone. A rebuild
 //       of the index, by any release, thus never chooses a freed copy of a live shard.
 //   T3. A sidecar gets no holes, because a scan would report them as damage.
+//   T4. The bytes count as freed only on a file system that is known to free them.
 
 import type { ByteRange } from '../../../base/core/body.ts';
+import { messageOf } from '../../../base/core/errors.ts';
 import { PAGE_BYTES, type Files, type OpenFile } from '../../../base/platform/files.ts';
+import type { Logger } from '../../../base/platform/log.ts';
 import { FILE_HEADER_BYTES } from '../format/extent.ts';
 import { wholePages } from '../write/window-sink.ts';
 import { pieceOf, type Piece, type SegmentLayout } from './segment-layout.ts';
@@ -18,8 +21,10 @@ export class SegmentTrimmer {
   /** False once the system has refused to make a hole. */
   hasHoles = true;
   readonly #files: Files;
+  readonly #freesInPlace: boolean;
 
-  constructor(files: Files) {
+  constructor(files: Files, freesInPlace: boolean) {
+    this.#freesInPlace = freesInPlace;
     this.#files = files;
   }
 
@@ -34,12 +39,13 @@ export class SegmentTrimmer {
     const extents = extentsOf(kept);
     await this.#change(segment.sidecarPath, async (file) => {
       await shorten(file, rowsEnd);
-      segment.sidecarEnd = Math.min(segment.sidecarEnd, rowsEnd);
+      if (this.#freesInPlace) segment.sidecarEnd = Math.min(segment.sidecarEnd, rowsEnd);
     });
     await this.#change(segment.path, async (file) => {
       await shorten(file, endOf(extents));
-      segment.end = Math.min(segment.end, endOf(extents));
+      if (this.#freesInPlace) segment.end = Math.min(segment.end, endOf(extents));
       const punchedBytes = what === 'everything' ? await this.#punch(file, extents) : 0;
+      if (!this.#freesInPlace) return;
       // Some file systems count the blocks of a file only seconds later.
       segment.noteAllocated(Math.min(await file.allocatedBytes(), segment.end - punchedBytes));
     });
@@ -73,6 +79,19 @@ export class SegmentTrimmer {
       await file.close();
     }
   }
+}
+
+export interface CommitParts {
+  readonly files: Files;
+  readonly directory: string;
+  readonly logger: Logger;
+}
+
+/** Makes `statfs` show what was freed. After a failure, that only takes longer. */
+export async function commitFreedSpace({ files, directory, logger }: CommitParts): Promise<void> {
+  await files.syncFileSystem?.(directory).catch((error: unknown) => {
+    logger.warn('failed to sync the file system: freed space may appear late', { reason: messageOf(error) });
+  });
 }
 
 async function shorten(file: OpenFile, sizeBytes: number): Promise<void> {

@@ -43,6 +43,8 @@ export interface SegmentSetParts extends Pick<Runtime, 'clock' | 'logger' | 'ran
   readonly inlineBytesMax: number;
   /** Dead segments are not removed. */
   readonly isReadOnly: boolean;
+  /** If false, the bytes of holes and truncated ends count as dead until their segment is removed. */
+  readonly freesInPlace: boolean;
 }
 
 /**
@@ -115,6 +117,10 @@ export class SegmentSet {
     for (const segment of set.#segments.values()) set.settle(segment);
     await set.idle();
     return set;
+  }
+
+  get freesInPlace(): boolean {
+    return this.#parts.freesInPlace;
   }
 
   get count(): number {
@@ -346,7 +352,7 @@ export class SegmentSet {
     const data = await this.#inspectFile(number, 'seg');
     const sidecar = await this.#inspectFile(number, 'idx');
     const segment = new Segment(this.#parts.directory, number, data.end);
-    segment.noteAllocated(data.allocatedBytes);
+    if (this.freesInPlace) segment.noteAllocated(data.allocatedBytes);
     const header = data.header ?? sidecar.header;
     const isFormat1 = header !== undefined && header.salt === undefined;
     // A crash can cut off only the padding of the last entry, which is then still whole and counts with its
