@@ -234,7 +234,6 @@ function lifecycle({ metadata }: Bench): Promise<boolean> {
         remove: unexpected,
         transition: unexpected,
       },
-      multipart: { listUploads: unexpected, abort: unexpected },
       current: () => ({ record: BUCKET, revision: 1 }),
       targets: () => [],
       calendar: AWS_CALENDAR,

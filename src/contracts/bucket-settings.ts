@@ -220,6 +220,8 @@ export const settings = fields(
     encryption: fields({ Rules: list(encryptionRule) }, {}),
     /** The minimum size is stored as given. Its two values differ only for archive classes. */
     lifecycle: fields({ Rules: list(lifecycleRule) }, { TransitionDefaultMinimumObjectSize: text }),
+    /** The default rule for abandoned uploads applies (objects/expiry.ts). */
+    abortsUploads: flag,
     notification,
     replication: fields({ Role: text, Rules: list(replicationRule) }, {}),
     website,

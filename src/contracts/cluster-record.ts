@@ -80,6 +80,8 @@ export const clusterFields = that(
     {
       /** The cluster was created without a file, so its weights follow capacity from the beginning. */
       capacityWeights: flag,
+      /** The cluster was created with MinIO's command, so every new bucket gets the setting of this name. */
+      abortsUploads: flag,
       /**
        * The `[rs]` of each node's file still applies, and `erasure` is that of the last node to write this.
        */

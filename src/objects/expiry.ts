@@ -8,7 +8,7 @@
 // (https://docs.aws.amazon.com/AmazonS3/latest/userguide/intro-lifecycle-rules.html,
 // lifecycle-expire-general-considerations.html).
 
-import type { ObjectRecord } from '../contracts/records.ts';
+import type { BucketRecord, ObjectRecord } from '../contracts/records.ts';
 import type { LifecycleConditions, LifecycleRule, Tag } from '../contracts/bucket-settings.ts';
 import { DAY_MS } from '../base/platform/clock.ts';
 import type { Deadline } from '../base/platform/trusted-time.ts';
@@ -45,6 +45,22 @@ export interface Noncurrent extends Candidate {
   readonly sinceMs: number;
   /** Noncurrent versions of the key that are newer than this one. */
   readonly newer: number;
+}
+
+/**
+ * MinIO removes abandoned uploads without a rule, so a bucket that replaces one of MinIO has this default. It
+ * is no part of the bucket's configuration, which programs replace, or set only if there is none.
+ */
+export const DEFAULT_ABORT: LifecycleRule = {
+  ID: 'predastore-abandoned-uploads',
+  Status: 'Enabled',
+  AbortIncompleteMultipartUpload: { DaysAfterInitiation: 7 },
+};
+
+/** The configured rules of a bucket, and the default if it has that. */
+export function rulesOf({ settings }: BucketRecord): readonly LifecycleRule[] {
+  const rules = settings?.lifecycle?.Rules ?? [];
+  return settings?.abortsUploads === true ? [...rules, DEFAULT_ABORT] : rules;
 }
 
 /** UTC day, counted from 1970. */
@@ -104,10 +120,18 @@ export function uploadExpiry(
   upload: { readonly key: string; readonly initiatedMs: number },
   calendar: Calendar,
 ): Due | undefined {
-  return earliest(rules, { key: upload.key }, ({ AbortIncompleteMultipartUpload: abort }) => {
-    const days = abort?.DaysAfterInitiation;
-    return days === undefined ? undefined : afterDays(upload.initiatedMs, days, calendar);
-  });
+  // A configured rule for this upload replaces the default, even if it is disabled.
+  const own = rules.filter(
+    (rule) => rule !== DEFAULT_ABORT && expiresUploads(rule) && ruleMatches(rule, upload),
+  );
+  return earliest(
+    own.length > 0 ? own : rules,
+    { key: upload.key },
+    ({ AbortIncompleteMultipartUpload: abort }) => {
+      const days = abort?.DaysAfterInitiation;
+      return days === undefined ? undefined : afterDays(upload.initiatedMs, days, calendar);
+    },
+  );
 }
 
 /**

@@ -102,6 +102,7 @@ export const createBucket = operation('CreateBucket', {
     ObjectLockEnabledForBucket: flag('Enables Object Lock, and versioning that cannot be suspended.')
       .header('x-amz-bucket-object-lock-enabled')
       .optional(),
+    AbortAbandonedUploads: flag('An extension: aborts uploads that receive no part for 7 days.').optional(),
   },
   reply: {
     Location: text([1, 256], '`/` and the name.').header('location'),

@@ -47,10 +47,6 @@ async function expiredIn(parts: Parts, bucket: BucketRecord): Promise<NameList> 
   const expired = new NameList();
   const walkParts: WalkParts = {
     objects: notingStore(parts, expired),
-    multipart: {
-      listUploads: () => Promise.resolve({ kind: 'no-such-bucket' }),
-      abort: () => Promise.resolve({ kind: 'no-such-upload' }),
-    },
     current: (name) => metadata.viewedBucket(name),
     targets: () => [],
     calendar: calendarOf(config.maintenance.lifecycle),

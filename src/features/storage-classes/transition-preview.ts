@@ -48,14 +48,12 @@ function walkPartsOf(
   name: string,
   transition: WalkParts['objects']['transition'],
 ): WalkParts {
-  const absent = (): Promise<{ kind: 'no-such-bucket' }> => Promise.resolve({ kind: 'no-such-bucket' });
   return {
     objects: {
       listVersions: (request) => objects.listVersions(request),
       remove: () => Promise.resolve({ kind: 'removed' }),
       transition,
     },
-    multipart: { listUploads: absent, abort: () => Promise.reject(new Error('no upload is listed')) },
     current: (bucket) => metadata.viewedBucket(bucket),
     targets: () => [...transitionTargets(config.storageClasses), name],
     calendar: calendarOf(config.maintenance.lifecycle),

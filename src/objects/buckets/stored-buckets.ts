@@ -61,10 +61,12 @@ async function createBucket(
   request: CreateBucketRequest,
   kind: { readonly public: boolean; readonly declared: boolean },
 ): Promise<CreateBucketOutcome> {
-  const { buckets } = context.metadata;
+  const { buckets, members } = context.metadata;
   if (!kind.declared && (await ownedBy(context, request.account)).length >= BUCKETS_PER_ACCOUNT_MAX) {
     return { kind: 'too-many' };
   }
+  const abortsUploads = members.cluster?.record.abortsUploads === true;
+  const settings = abortsUploads ? { ...request.settings, abortsUploads } : request.settings;
   const record: BucketRecord = {
     v: 1,
     id: context.random.bytes(8).toString('hex'),
@@ -75,7 +77,7 @@ async function createBucket(
     state: 'active',
     ...kind,
     ...(request.versioning && { versioning: request.versioning }),
-    ...(request.settings === undefined ? {} : { settings: request.settings }),
+    ...(settings && { settings }),
     ...(request.fork && { fork: request.fork }),
   };
   const change = await tryCompareAndSet<BucketRecord, BucketRecord>(

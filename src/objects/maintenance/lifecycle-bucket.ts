@@ -21,15 +21,17 @@ import {
   ageStartMs,
   coveredPrefixes,
   currentExpiry,
+  DEFAULT_ABORT,
   expiresUploads,
   expiresVersions,
   loneMarkerExpiry,
   noncurrentExpiry,
+  rulesOf,
   uploadExpiry,
   type Calendar,
   type Due,
 } from '../expiry.ts';
-import type { MultipartStore } from '../multipart-store.ts';
+import type { MultipartStore, UploadLocator } from '../multipart-store.ts';
 import { versionName, type BulkOperation, type ObjectStore, type RemoveRequest } from '../object-store.ts';
 import { dueTransition, hasTransitionTo, type AgedVersion } from '../transitions.ts';
 import type { MarkerDates } from './marker-dates.ts';
@@ -55,7 +57,8 @@ export type LifecycleActionKind =
 
 export interface WalkParts {
   readonly objects: Pick<ObjectStore, 'listVersions' | 'remove' | 'transition'>;
-  readonly multipart: Pick<MultipartStore, 'listUploads' | 'abort'>;
+  /** Absent in a preview, which leaves out uploads. */
+  readonly multipart?: Pick<MultipartStore, 'listUploads' | 'listParts' | 'abort'>;
   /** Returns the current bucket record, so that removed rules stop applying. */
   readonly current: (name: string) => Versioned<BucketRecord> | undefined;
   /** The storage classes to which transitions take effect. */
@@ -116,7 +119,7 @@ export class BucketWalk {
     this.#parts = parts;
     this.#bulk = { id: 'lifecycle', signal: parts.stopping };
     this.#bucket = bucket;
-    this.#rules = bucket.settings?.lifecycle?.Rules ?? [];
+    this.#rules = rulesOf(bucket);
     this.#targets = parts.targets();
     this.#throttle = parts.scheduler.beginFastScan(parts.stopping);
   }
@@ -130,7 +133,8 @@ export class BucketWalk {
     const uploadsAfter = isHere && reached.table === 'uploads' ? reached.after : '';
     if (!(isHere && reached.table === 'uploads') && !(await this.#walkVersions(versionsAfter, keep)))
       return false;
-    return this.#walkUploads(uploadsAfter, keep);
+    const { multipart } = this.#parts;
+    return multipart === undefined || this.#walkUploads(multipart, uploadsAfter, keep);
   }
 
   async #walkVersions(after: string, keep: Keep): Promise<boolean> {
@@ -170,7 +174,7 @@ export class BucketWalk {
     const { record: current, revision } = this.#parts.current(this.#bucket.name) ?? {};
     this.#rulesRevision = revision;
     this.#targets = this.#parts.targets();
-    this.#rules = current?.id === this.#bucket.id ? (current.settings?.lifecycle?.Rules ?? []) : [];
+    this.#rules = current?.id === this.#bucket.id ? rulesOf(current) : [];
     return this.#rules.length > 0;
   }
 
@@ -280,13 +284,17 @@ export class BucketWalk {
     );
   }
 
-  async #walkUploads(after: string, keep: Keep): Promise<boolean> {
+  async #walkUploads(
+    store: Pick<MultipartStore, 'listUploads'>,
+    after: string,
+    keep: Keep,
+  ): Promise<boolean> {
     for (const prefix of coveredPrefixes(this.#rules, expiresUploads)) {
       let keyMarker = after;
       let uploadIdMarker = '';
       for (;;) {
         const query = { prefix, delimiter: '', keyMarker, uploadIdMarker, limit: PAGE_ROWS };
-        const page = await this.#parts.multipart.listUploads({ bucket: this.#bucket, ...query });
+        const page = await store.listUploads({ bucket: this.#bucket, ...query });
         if (page.kind === 'no-such-bucket' || !this.#readRules()) return !this.#isStopping();
         const { entries, truncated } = page.page;
         const uploads = entries.flatMap((entry) => (entry.kind === 'upload' ? [entry.upload.record] : []));
@@ -310,9 +318,25 @@ export class BucketWalk {
     if (!this.#isDue(due)) return;
     void this.#begin(key, async () => {
       const upload = { bucket: this.#bucket, key, uploadId: id };
-      const outcome = this.#isInForce() ? await this.#parts.multipart.abort(upload) : undefined;
+      if (due.ruleId === DEFAULT_ABORT.ID && !(await this.#isAbandoned(upload))) return;
+      const outcome = this.#isInForce() ? await this.#parts.multipart?.abort(upload) : undefined;
       this.#count(outcome?.kind === 'aborted' ? 'uploads' : 'passedOver', key, due);
     });
+  }
+
+  /** The default rule spares a slow upload: each part must be old enough too. */
+  async #isAbandoned(upload: UploadLocator): Promise<boolean> {
+    const { multipart, calendar } = this.#parts;
+    for (let after = 0; ;) {
+      const listed = await multipart?.listParts(upload, after, PAGE_ROWS);
+      if (listed?.kind !== 'page') return false;
+      for (const { record } of listed.page.parts) {
+        const part = { key: upload.key, initiatedMs: Date.parse(record.modified) };
+        if (!this.#isDue(uploadExpiry(this.#rules, part, calendar))) return false;
+        after = record.number;
+      }
+      if (!listed.page.truncated) return true;
+    }
   }
 
   /** Resolves with undefined if the version has changed or is locked. */

@@ -16,8 +16,7 @@
 import type { BucketRecord, LifecyclePass, LifecyclePassEnd } from '../../contracts/records.ts';
 import type { Versioned } from '../../metadata/records/commits.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import { isEnabled, utcDay, type Calendar } from '../expiry.ts';
-import type { MultipartStore } from '../multipart-store.ts';
+import { isEnabled, rulesOf, utcDay, type Calendar } from '../expiry.ts';
 import { hasTransitionTo, transitionTargets } from '../transitions.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts';
@@ -46,7 +45,7 @@ export interface LifecycleSources extends Runtime {
   };
   readonly objects: WalkParts['objects'];
   readonly scheduler: WalkParts['scheduler'];
-  readonly multipart: Pick<MultipartStore, 'listUploads' | 'abort'>;
+  readonly multipart: Required<WalkParts>['multipart'];
 }
 
 export interface LifecycleLimits {
@@ -278,5 +277,5 @@ export class Lifecycle {
 }
 
 function hasRules({ record }: Versioned<BucketRecord>): boolean {
-  return record.state === 'active' && (record.settings?.lifecycle?.Rules.some(isEnabled) ?? false);
+  return record.state === 'active' && rulesOf(record).some(isEnabled);
 }

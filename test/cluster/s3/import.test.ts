@@ -234,6 +234,19 @@ const RULE = { ID: 'old', Status: 'Enabled', Filter: { Prefix: 'tmp/' }, Expirat
     expect((await here('GetBucketLifecycleConfiguration', { Bucket })).Rules).toEqual([RULE]);
   });
 
+  test('makes only a bucket that it creates abort abandoned uploads, whatever happens to its rules', async () => {
+    await here('CreateBucket', { Bucket: 'was-here' });
+    const rules = [];
+    for (const Bucket of ['is-new', 'was-here']) {
+      await there('CreateBucket', { Bucket });
+      await there('PutBucketLifecycleConfiguration', { Bucket, LifecycleConfiguration: { Rules: [RULE] } });
+      expect(await run(minio, Bucket)).toMatchObject({ code: 0 });
+      await here('DeleteBucketLifecycle', { Bucket });
+      rules.push((await here('CreateMultipartUpload', { Bucket, Key: 'k' })).AbortRuleId);
+    }
+    expect(rules).toEqual(['predastore-abandoned-uploads', undefined]);
+  });
+
   test('copies a lifecycle rule without a filter, which only MinIO accepts', async () => {
     const Bucket = 'no-filter';
     const Rules = [{ ID: 'all', Status: 'Enabled', Expiration: { Days: 30 } }];

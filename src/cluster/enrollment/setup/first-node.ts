@@ -39,11 +39,23 @@ export interface FirstNode extends Pick<OwnNode, 'host' | 'followAddress'> {
   readonly clusterPort: number;
   /** The encryption key. Absent: one is generated. */
   readonly key?: Buffer | undefined;
+  /** As in the cluster record. */
+  readonly abortsUploads?: boolean;
 }
 
 export async function setUpFirstNode(
   setup: NodeSetup,
-  { host, followAddress, region, s3Port, shardPort, natsPort, clusterPort, key: given }: FirstNode,
+  {
+    host,
+    followAddress,
+    region,
+    s3Port,
+    shardPort,
+    natsPort,
+    clusterPort,
+    key: given,
+    abortsUploads,
+  }: FirstNode,
   runtime: Pick<Runtime, 'clock' | 'random'>,
 ): Promise<void> {
   await requireFreeListeners([
@@ -64,7 +76,11 @@ export async function setUpFirstNode(
   ]);
   const id = nodeId(1);
   const machines = [withoutUndefined({ id, host, shardPort, s3Port, nats: { port: natsPort, clusterPort } })];
-  const cluster = { ...newClusterRecord({ machines, erasure: SINGLE_COPY }, runtime), capacityWeights: true };
+  const cluster = {
+    ...newClusterRecord({ machines, erasure: SINGLE_COPY }, runtime),
+    capacityWeights: true,
+    ...(abortsUploads === true && { abortsUploads }),
+  };
   const settings = {
     version: 1,
     region,

@@ -195,6 +195,7 @@ export function initialSettings(
     ownership,
     acl: grants ? acl : undefined,
     objectLock: request.ObjectLockEnabledForBucket === true ? { ObjectLockEnabled: 'Enabled' } : undefined,
+    abortsUploads: request.AbortAbandonedUploads,
     tags: tags.length === 0 ? undefined : checkedBucketTags(tags),
   });
 }

@@ -4,7 +4,7 @@
 // therefore sees the date that the rule specifies.
 
 import type { BucketRecord, ObjectRecord, UploadRecord } from '../../../contracts/records.ts';
-import { ageStartMs, AWS_CALENDAR, currentExpiry, uploadExpiry } from '../../../objects/expiry.ts';
+import { ageStartMs, AWS_CALENDAR, currentExpiry, rulesOf, uploadExpiry } from '../../../objects/expiry.ts';
 
 /** Of the current version of a key. */
 export function expirationFieldOf(
@@ -25,8 +25,7 @@ export function abortFieldsOf(
   bucket: BucketRecord,
   { key, initiated }: Pick<UploadRecord, 'key' | 'initiated'>,
 ): { readonly AbortDate?: string; readonly AbortRuleId?: string } {
-  const rules = bucket.settings?.lifecycle?.Rules;
-  const due = rules && uploadExpiry(rules, { key, initiatedMs: Date.parse(initiated) }, AWS_CALENDAR);
+  const due = uploadExpiry(rulesOf(bucket), { key, initiatedMs: Date.parse(initiated) }, AWS_CALENDAR);
   if (due === undefined) return {};
   return { AbortDate: new Date(due.atMs).toISOString(), AbortRuleId: due.ruleId };
 }

@@ -107,6 +107,11 @@ export const DATED_CASES: Readonly<Record<string, (bucket: CaseBucket, days: num
     const [dueMs, upload] = [inDays(DaysAfterInitiation), await bucket.beginUpload()];
     return { dueMs, exists: upload.isOpen };
   },
+  'an abandoned upload under the default rule': async (bucket) => {
+    await bucket.send('CreateBucket', { Bucket: bucket.name, AbortAbandonedUploads: true });
+    const [dueMs, upload] = [inDays(7), await bucket.beginUpload()];
+    return { dueMs, exists: upload.isOpen };
+  },
   'a locked version that a rule would delete': async (bucket, days) => {
     await bucket.create({ hasLock: true, rule: NONCURRENT });
     const dueMs = inDays(days);

@@ -7,6 +7,7 @@ import { systemClock } from '../../../../base/platform/clock.ts';
 import { Limiter } from '../../../../base/platform/limiter.ts';
 import { inParallel } from '../../../../base/platform/parallel.ts';
 import type { ObjectLockSettings } from '../../../../contracts/bucket-settings.ts';
+import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import { given } from '../../../../s3/gateway/header-text.ts';
 import { AdaptiveLimit } from '../../../../base/platform/adaptive-limit.ts';
 import { BucketSettings, type ObjectsHere, type SettingsParts } from './bucket-settings.ts';
@@ -76,7 +77,7 @@ async function openBucket(name: string, store: Store, parts: ImportParts): Promi
   report.begin(name, 'copying');
   await source.requireBucket(name);
   if ((await store.headBucket({ Bucket: name }).catch(absent)) === undefined) {
-    await store.createBucket({ Bucket: name }, { idempotencyKey: 'auto' });
+    await createBucket(name, store, parts);
     await parts.onOnlyCopies(name);
   }
   await parts.journal.noteBucket(name);
@@ -84,6 +85,19 @@ async function openBucket(name: string, store: Store, parts: ImportParts): Promi
   report.note(`${name}: ${OBJECTS_ONLY}`);
   report.addObjectsOnlyBucket(name);
   return { ...parts, objectsOnly: true };
+}
+
+/** MinIO removes abandoned uploads by itself, so its buckets bring no rule for them. */
+async function createBucket(Bucket: string, store: Store, { source, report }: ImportParts): Promise<void> {
+  const options = { idempotencyKey: 'auto' } as const;
+  try {
+    await store.createBucket({ Bucket, ...(source.isMinio && { AbortAbandonedUploads: true }) }, options);
+  } catch (error) {
+    // Nodes up to 0.6.0 refuse that member.
+    if (!source.isMinio || !isS3Error(error) || error.code !== 'ValidationError') throw error;
+    await store.createBucket({ Bucket }, options);
+    report.note(`${Bucket}: unlike MinIO, it needs a lifecycle rule to remove abandoned uploads`);
+  }
 }
 
 async function prepare(name: string, store: Store, settings: BucketSettings | undefined): Promise<Target> {

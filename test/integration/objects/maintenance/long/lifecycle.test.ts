@@ -16,7 +16,7 @@ import { noMetrics } from '../../../../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../../../../src/base/platform/random.ts';
 import { TestClock } from '../../../../support/test-clock.ts';
 import { MetadataPlanes } from '../../../../support/metadata-planes.ts';
-import { someBucket, someObject } from '../../../../support/sample-records.ts';
+import { someBucket, someObject, somePart } from '../../../../support/sample-records.ts';
 import { startNats, type TestNats } from '../../../../support/nats-server.ts';
 import { ringWith, rulesWith } from '../../../../support/placement.ts';
 import { unlimitedScheduler } from '../../../../support/scheduler.ts';
@@ -285,28 +285,57 @@ describe('expiration', () => {
     expect(await listed(bucket)).toEqual(['a marker', 'a old']);
   });
 
+  const query = { prefix: '', delimiter: '', keyMarker: '', uploadIdMarker: '', limit: 10 };
+  const uploadsIn = async ({ id }) =>
+    (await plane.uploads.list({ bucketId: id, ...query })).entries.map(({ upload }) => upload.record);
+  const begin = (bucket: BucketRecord, key: string) => {
+    const request = { bucket, key, headers: {}, meta: {}, account: bucket.account, requestId: 'r' };
+    return createMultipartStore(context).create(request);
+  };
+
   test('aborts uploads that no client completes', async () => {
     const bucket = await bucketWith([
       { Filter: { Prefix: 'up/' }, AbortIncompleteMultipartUpload: { DaysAfterInitiation: 1 } },
     ]);
-    const multipart = createMultipartStore(context);
     for (const key of ['up/a', 'up/a', 'else']) {
-      await multipart.create({ bucket, key, headers: {}, meta: {}, account: bucket.account, requestId: 'r' });
+      await begin(bucket, key);
     }
     clock.skip(2 * DAY_MS);
     await node().lifecycle.pass();
-    const open = await multipart.listUploads({
-      bucket,
-      prefix: '',
-      delimiter: '',
-      keyMarker: '',
-      uploadIdMarker: '',
-      limit: 10,
-    });
-    if (open.kind !== 'page') throw new Error(open.kind);
-    expect(open.page.entries.map((entry) => entry.kind === 'upload' && entry.upload.record.key)).toEqual([
-      'else',
-    ]);
+    expect((await uploadsIn(bucket)).map(({ key }) => key)).toEqual(['else']);
+  });
+
+  test('by default aborts only idle uploads that no configured rule selects', async () => {
+    const AbortIncompleteMultipartUpload = { DaysAfterInitiation: 30 };
+    const Rules = [
+      { ID: 'a', Status: 'Enabled', Prefix: 'longer', AbortIncompleteMultipartUpload },
+      { ID: 'b', Status: 'Disabled', Prefix: 'never', AbortIncompleteMultipartUpload },
+      { ID: 'c', Status: 'Enabled', Prefix: '', Expiration: { Days: 1 } },
+    ];
+    const all = [
+      someBucket('earlier'),
+      someBucket('default', { settings: { abortsUploads: true } }),
+      someBucket('ruled', { settings: { abortsUploads: true, lifecycle: { Rules } } }),
+    ];
+    const keysAfter = async (days: number) => {
+      clock.skip(days * DAY_MS);
+      await node().lifecycle.pass();
+      return Promise.all(all.map(async (one) => (await uploadsIn(one)).map(({ key }) => key).join()));
+    };
+    const every = 'idle,longer,never,slow';
+    for (const bucket of all) {
+      await plane.buckets.put(bucket, 'absent');
+      for (const key of every.split(',')) await begin(bucket, key);
+    }
+    const slow = { bucketId: all[1].id, key: 'slow', uploadId: (await uploadsIn(all[1]))[3].id };
+    const sendPart = (number: number) =>
+      plane.uploads.putPart(slow, somePart({ number, modified: new Date(clock.nowMs()).toISOString() }));
+    // The recent part is on the second page.
+    for (let number = 1; number <= 500; number += 1) await sendPart(number);
+    expect(await keysAfter(6)).toEqual([every, every, every]);
+    await sendPart(501);
+    expect(await keysAfter(2)).toEqual([every, 'slow', 'longer,never']);
+    expect(await keysAfter(30)).toEqual([every, '', 'never']);
   });
 });
 
