@@ -1,12 +1,13 @@
 // `s3d --auto-setup` with the variables of the image, but without a container. image.test.ts runs the image.
 
-import { spawn, type ChildProcess } from 'node:child_process';
+import { execFileSync, spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import {
+  CreateMultipartUploadCommand,
   DeleteBucketCommand,
   GetObjectCommand,
   ListBucketsCommand,
@@ -74,6 +75,9 @@ function clientOf(endpoint: string, accessKeyId: string, secretAccessKey: string
 const s3TableOf = async (volume: string) =>
   parse(await readFile(join(volume, 'config/cluster.toml'), 'utf8')).s3;
 
+const abortRuleIn = async (s3: ReturnType<typeof clientOf>, Bucket: string) =>
+  (await s3.send(new CreateMultipartUploadCommand({ Bucket, Key: 'k' }))).AbortRuleId;
+
 const bucketsOf = async (s3: ReturnType<typeof clientOf>) =>
   (await s3.send(new ListBucketsCommand({}))).Buckets?.map(({ Name }) => Name);
 
@@ -105,6 +109,7 @@ test(
       ...{ any_region: true, default_cors_origins: ['*'], ignore_canned_acls: true, minio_dialect: true },
       ...{ domains: ['files.test'], public_endpoint: 'http://files.test:9000' },
     });
+    expect(await abortRuleIn(plain, 'minio')).toBe('predastore-abandoned-uploads');
     await plain.send(new DeleteBucketCommand({ Bucket: 'spare' }));
     expect(await get('/-/console')).toContain('<html');
 
@@ -168,6 +173,34 @@ test(
     expect((await second.stop()).code).toBe(0);
   },
   2 * LIMIT_MS,
+);
+
+test(
+  "a store starts again after fsGroup, unless its key was supplied, and MinIO's command adds no deletions",
+  async () => {
+    const volume = await newVolume();
+    const find = (...tests: string[]) =>
+      execFileSync('find', [volume, '-mindepth', '1', ...tests], { encoding: 'utf8' })
+        .trim()
+        .split('\n');
+    await (await serve(volume, { ...KEY, ...at(6) })).stop();
+    const secrets = find('!', '-perm', '/077');
+    execFileSync('chmod', ['-R', 'g+rwX', volume]);
+    const later = { ...at(6), PREDASTORE_BUCKETS: 'later', PREDASTORE_SETTINGS: 's3.minio_dialect = true' };
+    const second = await serve(volume, later, ['server', volume]);
+    expect(second.log).toContain('has made its files private again');
+    expect(await abortRuleIn(clientOf(`http://${network}.6:9000`, 'first', SECRET), 'later')).toBeUndefined();
+    await second.stop();
+    expect(find('-perm', '/077').filter((path) => secrets.includes(path))).toEqual([]);
+
+    execFileSync('chmod', ['-R', 'g+rwX', volume]);
+    const supplied = { ...at(6), PREDASTORE_ENCRYPTION_KEY_FILE: join(volume, 'config/encryption.key') };
+    expect(await start(volume, supplied).ended).toEqual({
+      code: 2,
+      output: expect.stringContaining('accessible to other users (mode 0660)'),
+    });
+  },
+  LIMIT_MS,
 );
 
 /** Sets up the volume, and stops before the node serves. Resolves with the log. */

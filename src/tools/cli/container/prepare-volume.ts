@@ -17,6 +17,7 @@ import { resolveSettings, type ResolvedSettings } from '../s3d-settings.ts';
 import { applyVariables, requireOwnAddress } from './apply-variables.ts';
 import { bucketDirectoriesOf, minioStoreOn } from './minio-store.ts';
 import { peerSetupOf } from './peers/peer-setup.ts';
+import { restorePrivateModes } from './private-modes.ts';
 import { applySettings } from './settings-variable.ts';
 import { SETUP_VARIABLES } from './variable-names.ts';
 import { ALLOW_DEFAULT_KEY, NEW_SECRET, readVariables, type SetupVariables } from './variables.ts';
@@ -98,7 +99,10 @@ async function setUp(
   const isNew = isNewVolume(volume);
   if (isNew && variables.key === undefined) throw missingKey(volume);
   const peers = peerSetupOf(variables);
-  const notices = await lockVolume(path);
+  const notices = [
+    ...(await lockVolume(path)),
+    ...(await restorePrivateModes(volume, variables.encryptionKeyFile)),
+  ];
   await peers?.untilNamesAreCurrent();
   if (!isNew) return [...notices, ...(await applyVariables(configDirectory, variables))];
   const plan = {
@@ -125,7 +129,8 @@ async function writeNode(setup: NodeSetup, variables: SetupVariables): Promise<v
   const region = variables.region?.text ?? DEFAULT_NODE.region;
   const key = encryptionKeyFile === undefined ? undefined : await loadMasterKey(encryptionKeyFile);
   const runtime = { clock: systemClock, random: systemRandom };
-  await setUpFirstNode(setup, { ...DEFAULT_NODE, host, region, s3Port, key }, runtime);
+  const abortsUploads = variables.minioStore === 'new';
+  await setUpFirstNode(setup, { ...DEFAULT_NODE, host, region, s3Port, key, abortsUploads }, runtime);
 }
 
 function missingKey({ path, hasMinioCommand }: Volume): Error {
