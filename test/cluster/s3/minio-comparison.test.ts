@@ -5,6 +5,7 @@ import { Comparison, listedDifferences, type Dimension } from '../../support/min
 import { importedPolicies } from '../../support/minio-comparison/imported-policies.ts';
 import { policies } from '../../support/minio-comparison/policies.ts';
 import { documents } from '../../support/minio-comparison/documents.ts';
+import { existingState } from '../../support/minio-comparison/existing-state.ts';
 import { keys } from '../../support/minio-comparison/keys.ts';
 import { forms } from '../../support/minio-comparison/forms.ts';
 import { hostNames } from '../../support/minio-comparison/host-names.ts';
@@ -27,7 +28,9 @@ const DIMENSIONS: Record<string, Dimension> = {
 };
 
 test('every row of the table belongs to an area that is compared', () => {
-  expect(listedDifferences().filter(({ area }) => !(area in { ...DIMENSIONS, listeners }))).toEqual([]);
+  expect(
+    listedDifferences().filter(({ area }) => !(area in { ...DIMENSIONS, listeners, state: existingState })),
+  ).toEqual([]);
 });
 
 (hasMinio ? describe : describe.skip)('the table lists exactly the differences from MinIO', () => {
@@ -57,6 +60,10 @@ test('every row of the table belongs to an area that is compared', () => {
       const chance = new SeededChance(`${name}/${seed}`);
       expect(await differencesFromTable(name, (comparison) => dimension(comparison, chance))).toEqual([]);
     });
+  });
+
+  test('in the state that a request finds', async () => {
+    expect(await differencesFromTable('state', existingState)).toEqual([]);
   });
 
   (canCompareListeners() ? test : test.skip)(
