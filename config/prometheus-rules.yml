@@ -73,12 +73,12 @@ groups:
           summary: 'Metadata storage is {{ $value | humanizePercentage }} full. At 100 % new objects are refused.'
           action: 'Raise [nats] max_file_store_bytes on every node, or delete objects.'
       - alert: PredastoreDiskNearlyFull
-        expr: min by (instance) (predastore_segments_free_fraction) < 0.15
+        expr: max by (instance) (predastore_disk_nearly_full) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: 'The fullest disk of node {{ $labels.instance }} has {{ $value | humanizePercentage }} free. Below 5 % it takes no more shards.'
-          action: 'predastore disk list shows the disk. Add a node (predastore node add) or a disk, or delete objects.'
+          summary: 'A disk of node {{ $labels.instance }} is nearly full. At its full watermark it takes no more shards.'
+          action: 'predastore disk list shows the disk. Add a node (predastore node add) or a disk, or delete objects or other files.'
       - alert: PredastoreDiskFailed
         expr: max by (instance, disk) (predastore_disk_failed + predastore_disk_read_only) > 0
         for: 2m

@@ -4,11 +4,12 @@
 // A node that does not report its space does not cause a refusal: draining is often urgent when nodes fail.
 
 import { invalidRequest } from '../contracts/s3-errors.ts';
+import type { Watermarks } from '../base/platform/space-account.ts';
 import type { BlobRecord, RingRecord } from '../contracts/records.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import { shardBytes } from '../storage/placement/stripes.ts';
 import { movesOf } from '../storage/placement/shard-moves.ts';
-import { PoolSpace } from '../storage/placement/pool-space.ts';
+import { PoolSpace, reserveAt } from '../storage/placement/pool-space.ts';
 import { usesAllDisks, kindPhrase } from '../storage/placement/blob-layout.ts';
 import { Pool } from '../storage/placement/pool.ts';
 import type { StatusCache } from './health/status-cache.ts';
@@ -60,14 +61,13 @@ export class DrainCheck {
     );
   }
 
-  /** `fullFraction` is the part of a disk that a node keeps free. */
-  async requireFeasible(statuses: StatusCache, fullFraction: number): Promise<void> {
+  async requireFeasible(statuses: StatusCache, watermarks: Watermarks): Promise<void> {
     const { obstacle } = this;
     if (obstacle !== undefined) throw invalidRequest(`node ${this.#id} cannot be drained: ${obstacle}`);
     const reports = await statuses.ofAll(this.#incomingBytes.keys());
     for (const [node, byPool] of this.#incomingBytes)
       for (const [pool, bytes] of byPool) {
-        const roomBytes = new PoolSpace(pool, reports).roomBytes(node, fullFraction);
+        const roomBytes = new PoolSpace(pool, reports).roomBytes(node, reserveAt('full', watermarks));
         if (bytes <= roomBytes) continue;
         const disk = pool.kind === undefined ? 'a disk' : `a disk of the kind ${pool.kind}`;
         throw invalidRequest(

@@ -131,7 +131,7 @@ export class RingChanges {
     if (!force && memberOf(record, id).state === 'active') {
       const check = new DrainCheck(id, draining);
       await this.#count(check);
-      await check.requireFeasible(statuses, layout.config.watermark.fullFraction);
+      await check.requireFeasible(statuses, layout.config.watermark);
     }
     await this.#updateFrom(record.epoch, (current) => withDraining(current, this.#departure(id, force)));
   }

@@ -51,6 +51,7 @@ export const diskStatus = object({
   room_bytes: bytes(
     'Bytes of further shards that its file system takes, once the dead bytes are freed.',
   ).optional(),
+  near_full_bytes: bytes('With fewer free bytes than this, it is nearly full.').optional(),
   shortfall_bytes: bytes(
     'Bytes that must become free before it has room again; absent unless it is active and full.',
   ).optional(),

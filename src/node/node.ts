@@ -136,10 +136,9 @@ class NodeBuilder {
     this.#endpoint = endpoint;
     this.#layout = new ClusterLayout(settings, runtime);
     this.#settings = { ...settings, config: this.#layout.config, node: this.#layout.node };
-    const { nearFullFraction: nearFull, fullFraction: full } = this.#settings.config.watermark;
     const spaceAccounts = new SpaceAccounts({
       ...runtime,
-      watermarks: { nearFull, full },
+      watermarks: this.#settings.config.watermark,
       keepsMetadataRoom: true,
     });
     this.#runtime = { ...runtime, spaceAccounts };

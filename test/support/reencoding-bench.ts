@@ -216,7 +216,7 @@ export class ReencodingBench {
     return Promise.resolve({
       ring: ringWith(ids.map((id) => ({ id, disks: many.disks, kinds: { ssd: many, hdd: many } }))),
       reports: new Map(ids.map((id) => [id, this.silent.has(id) ? undefined : status])),
-      watermark: { fullFraction: 0.05, nearFullFraction: 0.15 },
+      watermark: { full: 0.05, nearFull: 0.15 },
       mayRelabel: true,
     });
   };

@@ -24,9 +24,17 @@ export interface Watermarks {
   readonly nearFull: number;
   /** Below this, writes are refused. */
   readonly full: number;
+  /** A default is limited in bytes. A fraction that the operator has set is not. */
+  readonly isNearFullLimited?: boolean;
+  readonly isFullLimited?: boolean;
 }
 
-export const DEFAULT_WATERMARKS: Watermarks = { nearFull: 0.15, full: 0.05 };
+export const DEFAULT_WATERMARKS: Watermarks = {
+  nearFull: 0.15,
+  full: 0.05,
+  isNearFullLimited: true,
+  isFullLimited: true,
+};
 
 export type Pressure = 'none' | 'nearfull' | 'full';
 
@@ -46,6 +54,22 @@ const LOOK_INTERVAL_MS = 1000;
 /** … or for this many bytes, whichever ends first. */
 const LOOK_INTERVAL_BYTES = 64 * MIB;
 const METADATA_ROOM_BYTES_MAX = 4096 * MIB;
+/** The metadata's room, and three times as much for its backups, mirrors and copies. */
+const FULL_BYTES_MAX = 4 * METADATA_ROOM_BYTES_MAX;
+/** Leaves compaction and the operator time to make room. */
+const NEAR_FULL_BYTES_MAX = 16 * FULL_BYTES_MAX;
+
+/** The fractions that are in force on a file system of this size. */
+export function watermarksOn(
+  totalBytes: number,
+  watermarks: Watermarks,
+): Pick<Watermarks, 'nearFull' | 'full'> {
+  const { isFullLimited = false, isNearFullLimited = false } = watermarks;
+  const full = Math.min(watermarks.full, isFullLimited ? FULL_BYTES_MAX / totalBytes : 1);
+  // The warning also comes well before a full watermark that the operator has set.
+  const nearFullMax = isNearFullLimited ? Math.max(NEAR_FULL_BYTES_MAX / totalBytes, 3 * full) : 1;
+  return { nearFull: Math.min(watermarks.nearFull, nearFullMax), full };
+}
 
 /** The free bytes at which a file system refuses shards. */
 export function fullBytesOf(totalBytes: number, fullFraction: number): number {
@@ -55,6 +79,20 @@ export function fullBytesOf(totalBytes: number, fullFraction: number): number {
 /** The free bytes that are left to the metadata. With a `fullFraction` of 0, the least of any watermark. */
 export function metadataRoomOf(totalBytes: number, fullFraction: number): number {
   return Math.min(fullBytesOf(totalBytes, fullFraction) / 2, METADATA_ROOM_BYTES_MAX);
+}
+
+/** A file system with its watermarks, or the sum of several. All are 0 while its size is unknown. */
+export interface Space extends Omit<SpaceStat, 'type'> {
+  /** The free bytes below which it is nearly full. */
+  readonly nearFullBytes: number;
+  readonly fullBytes: number;
+}
+
+export const UNKNOWN_SPACE: Space = { totalBytes: 0, availableBytes: 0, nearFullBytes: 0, fullBytes: 0 };
+
+export function pressureOf(space: Space, freeBytes = space.availableBytes): Pressure {
+  if (freeBytes < space.fullBytes) return 'full';
+  return freeBytes < space.nearFullBytes ? 'nearfull' : 'none';
 }
 
 /** What the writers of one file system have in common. */
@@ -99,11 +137,6 @@ export class SpaceAccounts {
   /** Like `of`, but undefined for a file system on which the node stores nothing. */
   async ifUsed(files: Files, directory: string): Promise<SpaceAccount | undefined> {
     return this.#counts.has(await deviceOf(files, directory)) ? this.of(files, directory) : undefined;
-  }
-
-  /** What has been written under claims to the file system on this device, since the start of the node. */
-  writtenBytesOn(device: string): number {
-    return this.#counts.get(device)?.writtenBytes ?? 0;
   }
 
   #warnOfLowWatermark(directory: string, totalBytes: number): void {
@@ -196,7 +229,7 @@ export class SpaceAccount {
   readonly #counts: SharedCounts;
   readonly #statfs: () => Promise<SpaceStat>;
   /** Undefined while `statfs` fails or reports no size. Every write is then allowed. */
-  #last: SpaceStat | undefined;
+  #last: (Space & SpaceStat) | undefined;
   #lookedAtMs = -Infinity;
   #writtenAtLook = 0;
   #looking: Promise<void> | undefined;
@@ -237,13 +270,10 @@ export class SpaceAccount {
   /** The bytes that could be reserved now. Negative if the file system is beyond the limit of that use. */
   roomFor(use: SpaceUse): number {
     if (this.#last === undefined) return Infinity;
-    const { totalBytes } = this.#last;
-    const { full } = this.#parts.watermarks;
-    const fullBytes =
-      this.#parts.keepsMetadataRoom === true ? fullBytesOf(totalBytes, full) : totalBytes * full;
+    const { totalBytes, fullBytes } = this.#last;
     if (use === 'shards') return this.#freeBytes - fullBytes;
     if (use === 'reserve') return this.#freeBytes - fullBytesOf(totalBytes, 0);
-    const room = this.#freeBytes - metadataRoomOf(totalBytes, full);
+    const room = this.#freeBytes - metadataRoomOf(totalBytes, this.#parts.watermarks.full);
     if (use === 'copies') return room;
     return Math.max(room < 0 ? this.#freeBytes - LAST_BYTES : room, this.#freeBytes * 0.75);
   }
@@ -257,6 +287,13 @@ export class SpaceAccount {
     return this.#last?.type;
   }
 
+  /** As of the last measurement, less what has been written since. Reserved bytes are still available. */
+  get space(): Space {
+    const { totalBytes, availableBytes: measured, nearFullBytes, fullBytes } = this.#last ?? UNKNOWN_SPACE;
+    const availableBytes = Math.max(0, measured - this.#writtenSinceLook);
+    return { totalBytes, availableBytes, nearFullBytes, fullBytes };
+  }
+
   get reservedBytes(): number {
     return this.#counts.reservedBytes;
   }
@@ -266,8 +303,7 @@ export class SpaceAccount {
   }
 
   get pressure(): Pressure {
-    if (this.roomFor('shards') < 0) return 'full';
-    return this.freeFraction < this.#parts.watermarks.nearFull ? 'nearfull' : 'none';
+    return pressureOf(this.#last ?? UNKNOWN_SPACE, this.#freeBytes);
   }
 
   get isStale(): boolean {
@@ -281,6 +317,21 @@ export class SpaceAccount {
     return this.#looking;
   }
 
+  /** Like `refresh`, but rejects if `statfs` fails. */
+  async measure(): Promise<void> {
+    const { clock, watermarks, keepsMetadataRoom = false } = this.#parts;
+    // Writes that end during the call may be counted twice, but are never missed.
+    const { writtenBytes } = this.#counts;
+    this.#lookedAtMs = clock.monotonicMs();
+    const stat = await this.#statfs();
+    const { totalBytes } = stat;
+    const { nearFull, full } = watermarksOn(totalBytes, watermarks);
+    const fullBytes = keepsMetadataRoom ? fullBytesOf(totalBytes, full) : totalBytes * full;
+    const nearFullBytes = Math.max(fullBytes, totalBytes * nearFull);
+    this.#last = totalBytes === 0 ? undefined : { nearFullBytes, fullBytes, ...stat };
+    this.#writtenAtLook = writtenBytes;
+  }
+
   get #writtenSinceLook(): number {
     return this.#counts.writtenBytes - this.#writtenAtLook;
   }
@@ -291,22 +342,17 @@ export class SpaceAccount {
   }
 
   async #look(): Promise<void> {
-    const { clock, logger } = this.#parts;
-    // Writes that end during the call may be counted twice, but are never missed.
-    const { writtenBytes } = this.#counts;
-    this.#lookedAtMs = clock.monotonicMs();
     try {
-      const stat = await this.#statfs();
-      this.#last = stat.totalBytes === 0 ? undefined : stat;
+      await this.measure();
     } catch (error) {
       this.#last = undefined;
+      this.#writtenAtLook = this.#counts.writtenBytes;
       if (!this.#hasComplained) {
-        logger.warn('free space is unknown: the disk watermarks are not enforced', {
+        this.#parts.logger.warn('free space is unknown: the disk watermarks are not enforced', {
           reason: messageOf(error),
         });
       }
       this.#hasComplained = true;
     }
-    this.#writtenAtLook = writtenBytes;
   }
 }

@@ -73,7 +73,6 @@ export async function startDiskMetadata(plan: DiskMetadataPlan, runtime: Runtime
     ...{ ...shared, cluster, histories, random, tickMs, changesBytesMax },
     source: metadata.viewExport,
     accounts: spaceAccountsOf(runtime),
-    nearFull: node.plan.storeOptions.watermarks.nearFull,
     home: { path: directory.metadata, device: deviceOf(await systemFiles.identityOf(directory.metadata)) },
   });
   const updates = new Set<Promise<void>>();

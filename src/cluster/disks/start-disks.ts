@@ -107,7 +107,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     overlapsSyncs: () => members.clusterVersion >= VERSION_5,
     takePageCache: pageCacheBudget(runtime.clock, memoryLimitBytes() * CACHED_BURST_SHARE, cpuUtilization),
     ...(!config.segments.directWrites && { directBytesMin: Infinity }),
-    watermarks: { nearFull: config.watermark.nearFullFraction, full: config.watermark.fullFraction },
+    watermarks: config.watermark,
   };
   const owner = { cluster: clusterFingerprint(keys.clusterKey), node: node.id };
   const publish = (capacity: Capacity): void => void plan.weights.publishCapacity(capacity);

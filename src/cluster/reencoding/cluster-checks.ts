@@ -5,7 +5,7 @@ import type { Config } from '../../contracts/config/config.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { counted, nodeList } from '../health/phrases.ts';
 import { isReady } from '../health/shard-state.ts';
-import { PoolSpace, type Reports } from '../../storage/placement/pool-space.ts';
+import { PoolSpace, reserveAt, type Reports, type Reserve } from '../../storage/placement/pool-space.ts';
 import { codeName, type BlobLayout } from '../../storage/placement/blob-layout.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
 import { ProtectedSpace } from '../../storage/placement/protected-space.ts';
@@ -40,7 +40,7 @@ export function workersOf({ ring, reports }: Observation): readonly NodeId[] {
 
 /** Free space on the SSDs has priority over latency, so moves between classes then ignore clients. */
 export function isShortOfSsd(observation: Observation): boolean {
-  return spaceFor(observation).isShortOfSsd(observation.watermark.nearFullFraction);
+  return spaceFor(observation).isShortOfSsd(reserveAt('nearFull', observation.watermark));
 }
 
 /** Why `rs set` or `class` must refuse the layout. */
@@ -80,20 +80,21 @@ export function obstacleOf(
   // A node can have room, and yet too few disks with room for its shards of a blob.
   if (full.length === 0 && space.takesBlob(layout, reserve)) return observation.missingSupport;
   const place = full.length === 0 ? `too many ${placesOf(space)}` : `${disksOf(space)}${nodeList(full)}`;
-  return `Less than ${percent(reserve)} is free on ${place}. Re-encoding continues when the old shards have been reclaimed, or when space is added.`;
+  const fraction = Math.max(...(full.length === 0 ? up : full).map((node) => space.reserveOn(node, reserve)));
+  return `Less than ${percent(fraction)} is free on ${place}. Re-encoding continues when the old shards have been reclaimed, or when space is added.`;
 }
 
 function missingRoom(
   space: PoolSpace,
   layout: BlobLayout,
   growth: Growth,
-  reserve: number,
+  reserve: Reserve,
 ): string | undefined {
   const { node, bytes } = space.shortfall(layout, grown(space.usedBytes, growth), reserve) ?? {};
   if (node === undefined) return missingProtectedRoom(space, layout, grown(space.bytesOfOnlyClass, growth));
   if (bytes === undefined)
     return `Node ${node} does not report its disk space. Check its version and disks with "predastore status".`;
-  const cause = `RS ${codeName(layout)} needs about ${gib(bytes.needed)} more on ${disksOf(space)}node ${node}, which has ${gib(bytes.available)} above its reserve of ${percent(reserve)}`;
+  const cause = `RS ${codeName(layout)} needs about ${gib(bytes.needed)} more on ${disksOf(space)}node ${node}, which has ${gib(bytes.available)} above its reserve of ${percent(space.reserveOn(node, reserve))}`;
   return `${cause}. Add disks, delete objects, or choose a code with less overhead.`;
 }
 
@@ -111,8 +112,9 @@ function grown(bytes: number, growth: Growth): number {
 }
 
 /** The free fraction that re-encoding leaves to clients: halfway between the two watermarks. */
-function reserveOf({ watermark }: Observation): number {
-  return (watermark.fullFraction + watermark.nearFullFraction) / 2;
+function reserveOf({ watermark }: Observation): Reserve {
+  const [full, nearFull] = [reserveAt('full', watermark), reserveAt('nearFull', watermark)];
+  return (capacityBytes) => (full(capacityBytes) + nearFull(capacityBytes)) / 2;
 }
 
 function isUp(reports: Reports, node: NodeId): boolean {
@@ -133,5 +135,5 @@ function gib(bytes: number): string {
 }
 
 function percent(fraction: number): string {
-  return `${Math.round(fraction * 100)} %`;
+  return `${Math.round(fraction * 1000) / 10} %`;
 }

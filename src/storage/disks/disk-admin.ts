@@ -209,7 +209,7 @@ export class DiskAdmin {
     const others = all.filter((other) => other !== disk && other.takesShards);
     const leaving = all.filter((other) => other === disk || other.entry.state === 'draining');
     const needed = sumOf(leaving, ({ totals }) => totals?.liveBytes ?? 0);
-    const room = roomBytes(others, plan.storeOptions.watermarks.full);
+    const room = roomBytes(others);
     if (others.length > 0 && needed <= room) return;
     const cause = `draining disk ${disk.id} needs ${bytesText(needed)}, but the other ${kind === undefined ? '' : `${kind} `}disks have room for ${bytesText(room)}`;
     if (kind === undefined) throw refusal(cause, 'Add a disk first, or delete objects');

@@ -27,7 +27,6 @@ const SEGMENTS_PER_CHOICE = 8;
 
 export interface AllocatorParts extends Pick<Runtime, 'logger' | 'random'> {
   readonly disks: () => readonly Disk[];
-  readonly fullFraction: number;
   /** Whether this shard belongs to another node now, and only waits for the orphan collector. */
   readonly isLeftover: (key: ShardKey) => Promise<boolean>;
 }
@@ -139,10 +138,10 @@ export class DiskAllocator {
   }
 
   #byRoom(candidates: readonly Disk[], all: readonly Disk[], width: number): Disk | undefined {
-    const { fullFraction, random } = this.#parts;
+    const { random } = this.#parts;
     const rooms = byFileSystem(all.filter(({ takesShards }) => takesShards)).map((disks) => ({
       disks: disks.filter((disk) => candidates.includes(disk)),
-      bytes: roomBytes(disks, fullFraction, (disk) => this.#deadBytesOf(disk)),
+      bytes: roomBytes(disks, (disk) => this.#deadBytesOf(disk)),
     }));
     const open = rooms.filter(({ disks }) => disks.length > 0);
     const most = Math.max(...open.map(({ bytes }) => bytes));

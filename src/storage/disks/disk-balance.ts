@@ -43,9 +43,9 @@ export class BalancePlan {
   }
 
   /** Undefined if the disk keeps its shards. Drains and repairs of other disks come first. */
-  static of(source: Disk, disks: readonly Disk[], fullFraction: number): BalancePlan | undefined {
+  static of(source: Disk, disks: readonly Disk[]): BalancePlan | undefined {
     if (disks.length === 1 || !disks.every((disk) => disk.takesShards && !disk.isHeld)) return undefined;
-    const all = fileSystemsOf(disks, fullFraction);
+    const all = fileSystemsOf(disks);
     const own = all.find((one) => one.disks.includes(source));
     if (own === undefined) return undefined;
     const loads = all.map(({ liveBytes, usableBytes }) => liveBytes / usableBytes);
@@ -86,10 +86,10 @@ export class BalancePlan {
 }
 
 /** Leaves out file systems that report no size. */
-function fileSystemsOf(all: readonly Disk[], fullFraction: number): readonly FileSystem[] {
+function fileSystemsOf(all: readonly Disk[]): readonly FileSystem[] {
   return byFileSystem(all).flatMap((disks) => {
     const liveBytes = sumOf(disks, ({ totals }) => totals?.liveBytes ?? 0);
-    const usableBytes = liveBytes + roomBytes(disks, fullFraction);
+    const usableBytes = liveBytes + roomBytes(disks);
     return usableBytes > 0 && disks[0]?.space.totalBytes !== 0 ? [{ disks, liveBytes, usableBytes }] : [];
   });
 }

@@ -18,6 +18,11 @@ export function startDiskGauges(disks: NodeDisks, { clock, logger, metrics }: Ru
       DISK,
     ),
     readOnly: metrics.gauge('predastore_disk_read_only', '1 if the disk refuses writes', DISK),
+    nearlyFull: metrics.gauge(
+      'predastore_disk_nearly_full',
+      '1 if the disk is active and below its near-full watermark',
+      DISK,
+    ),
     capacity: metrics.gauge('predastore_disk_capacity_bytes', 'Size of the file system of the disk', DISK),
     free: metrics.gauge('predastore_disk_free_bytes', 'Free bytes of the file system of the disk', DISK),
     used: metrics.gauge('predastore_disk_used_bytes', 'Bytes of live and dead shards on the disk', DISK),
@@ -44,6 +49,8 @@ export function startDiskGauges(disks: NodeDisks, { clock, logger, metrics }: Ru
       const labels = { disk: String(disk.disk) };
       gauges.failed.set(Number(disk.state === 'failed'), labels);
       gauges.readOnly.set(Number(disk.state === 'read-only'), labels);
+      const isNearlyFull = disk.state === 'active' && disk.free_bytes < (disk.near_full_bytes ?? 0);
+      gauges.nearlyFull.set(Number(isNearlyFull), labels);
       gauges.capacity.set(disk.capacity_bytes, labels);
       gauges.free.set(disk.free_bytes, labels);
       gauges.used.set(disk.used_bytes, labels);

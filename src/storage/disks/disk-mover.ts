@@ -56,7 +56,6 @@ export interface MoverParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'
   readonly allocator: DiskAllocator;
   readonly locks: KeyLocks;
   readonly scheduler: Scheduler;
-  readonly fullFraction: number;
   readonly tickMs: number;
   /** Resolves when the list of disks says that this one may have duplicates. */
   readonly markDuplicates: (disk: Disk) => Promise<void>;
@@ -204,10 +203,10 @@ export class DiskMover {
   }
 
   async #balance(disk: Disk, signal: AbortSignal): Promise<void> {
-    const { disks, classKinds, fullFraction, markDuplicates, clock, tickMs, logger } = this.#parts;
+    const { disks, classKinds, markDuplicates, clock, tickMs, logger } = this.#parts;
     if (clock.monotonicMs() < (this.#nextBalanceMs.get(disk) ?? -Infinity)) return;
     const peers = disks().filter(({ entry }) => classKinds().length === 0 || entry.kind === disk.entry.kind);
-    const plan = BalancePlan.of(disk, peers, fullFraction);
+    const plan = BalancePlan.of(disk, peers);
     if (plan === undefined) return;
     await markDuplicates(disk);
     logger.info('balancing the disks: moving shards off a fuller disk', { disk: disk.id });

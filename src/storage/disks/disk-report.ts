@@ -4,7 +4,7 @@
 import { sumOf } from '../../base/core/amounts.ts';
 import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
-import { shortfallBytes } from '../placement/pool-space.ts';
+import { reserveAt, shortfallBytes } from '../placement/pool-space.ts';
 import type { StoreTotals } from '../segments/shard-store.ts';
 import type { Disk } from './disk.ts';
 import { ofKind } from './disk-kinds.ts';
@@ -62,7 +62,7 @@ export function kindSpace(
       ({ liveBytes, deadBytes }) => liveBytes + deadBytes,
     ),
     free_bytes: freeBytes(disks),
-    room_bytes: roomOf(active, node, counts),
+    room_bytes: roomOf(active, counts),
     active_disks: active.length,
     full_disks: active.filter((disk) => shortfallOf(disk, node) > 0).length,
   };
@@ -78,9 +78,9 @@ function countsOf(disks: readonly Disk[]): Counts {
   return new Map(disks.map((disk) => [disk, disk.totals]));
 }
 
-function roomOf(disks: readonly Disk[], { plan }: NodeDisks, counts: Counts): number {
+function roomOf(disks: readonly Disk[], counts: Counts): number {
   const deadBytesOf = (disk: Disk): number => freeableBytes({ totals: counts.get(disk) });
-  return Math.floor(roomBytes(disks, plan.storeOptions.watermarks.full, deadBytesOf));
+  return Math.floor(roomBytes(disks, deadBytesOf));
 }
 
 function statusOf(disk: Disk, node: NodeDisks, counts: Counts): DiskStatus {
@@ -112,19 +112,20 @@ function hardwareOf({ entry, detectedKind, syncMs }: Disk): Pick<DiskStatus, 'ki
 function shortfallOf(disk: Disk, node: NodeDisks): number {
   if (stateOf(disk, node) !== 'active') return 0;
   const space = { free_bytes: freeBytes([disk]), capacity_bytes: capacityBytes([disk]) };
-  return shortfallBytes(space, node.plan.storeOptions.watermarks.full);
+  return shortfallBytes(space, reserveAt('full', node.plan.storeOptions.watermarks));
 }
 
 function fileSystemOf(
-  { device }: Disk,
+  { device, space }: Disk,
   node: NodeDisks,
   counts: Counts,
-): Pick<DiskStatus, 'file_system' | 'room_bytes'> {
+): Pick<DiskStatus, 'file_system' | 'room_bytes' | 'near_full_bytes'> {
   if (device === undefined) return {};
   const sharers = node.all.filter((disk) => disk.device === device && disk.takesShards);
   return {
     file_system: fileSystemName(device, node.plan.owner.node),
-    room_bytes: roomOf(sharers, node, counts),
+    room_bytes: roomOf(sharers, counts),
+    near_full_bytes: Math.round(space.nearFullBytes),
   };
 }
 

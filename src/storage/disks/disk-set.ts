@@ -21,7 +21,7 @@ import { LIST_SHARDS_MAX } from '../../base/core/limits.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import { shardKeyText, type ShardKey, type ShardOnDisks } from '../../base/core/shard-key.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import type { Watermarks } from '../../base/platform/space-account.ts';
+import { pressureOf } from '../../base/platform/space-account.ts';
 import { mergedPages } from '../segments/index/shard-index.ts';
 import type { AppendRequest, CommitReceipt, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
 import {
@@ -38,7 +38,7 @@ import {
 import type { Disk } from './disk.ts';
 import type { DiskAllocator } from './disk-allocator.ts';
 import { ofKind } from './disk-kinds.ts';
-import { capacityBytes, freeBytes } from './disk-space.ts';
+import { spaceOf } from './disk-space.ts';
 import { guardedReader, type GuardedWriter } from './guarded-transfers.ts';
 import type { KeyLocks } from '../../base/platform/key-locks.ts';
 
@@ -50,7 +50,6 @@ export interface DiskSetParts {
   readonly allocator: DiskAllocator;
   /** Two changes to a shard on several disks could otherwise each delete the copy that the other needs. */
   readonly locks: KeyLocks;
-  readonly watermarks: Watermarks;
   readonly logger: Logger;
   readonly rotateMasterKey: ShardStore['rotateMasterKey'];
   readonly close: () => Promise<void>;
@@ -114,7 +113,7 @@ export class DiskSet implements ShardStore {
     for (const disk of others.filter(({ condition }) => condition === 'ok'))
       await disk.use((store) => store.delete([key]));
     // One disk that is nearly full is no reason for clients to slow down.
-    return { nearFull: this.#freeFraction(diskKind) < this.#parts.watermarks.nearFull };
+    return { nearFull: this.#fullness(diskKind).pressure !== 'none' };
   }
 
   async read(key: ShardKey, range?: ByteRange): Promise<ShardReader | undefined> {
@@ -208,9 +207,6 @@ export class DiskSet implements ShardStore {
   /** Never waits for a disk. Free space is as of the last probe. */
   status(): Promise<StoreStatus> {
     const totals = this.#parts.disks().flatMap((disk) => disk.totals ?? []);
-    const { nearFull, full } = this.#parts.watermarks;
-    const freeFraction = this.#freeFraction();
-    const belowNearFull = freeFraction < nearFull ? 'nearfull' : 'none';
     return Promise.resolve({
       storeId: totals[0]?.storeId ?? '',
       segments: sumOf(totals, ({ segments }) => segments),
@@ -218,8 +214,7 @@ export class DiskSet implements ShardStore {
       shards: sumOf(totals, ({ shards }) => shards),
       liveBytes: sumOf(totals, ({ liveBytes }) => liveBytes),
       deadBytes: sumOf(totals, ({ deadBytes }) => deadBytes),
-      freeFraction,
-      pressure: freeFraction < full ? 'full' : belowNearFull,
+      ...this.#fullness(),
     });
   }
 
@@ -250,11 +245,13 @@ export class DiskSet implements ShardStore {
   }
 
   /** Of the disks that take new shards. */
-  #freeFraction(kind?: DiskKind): number {
+  #fullness(kind?: DiskKind): Pick<StoreStatus, 'freeFraction' | 'pressure'> {
     const disks = ofKind(this.#parts.disks(), kind).filter((disk) => disk.takesShards);
-    const capacity = capacityBytes(disks);
+    if (disks.length === 0) return { freeFraction: 0, pressure: 'full' };
+    const space = spaceOf(disks);
     // Some file systems report no size. The watermarks are not enforced there.
-    return capacity === 0 ? Math.min(1, disks.length) : freeBytes(disks) / capacity;
+    const freeFraction = space.totalBytes === 0 ? 1 : space.availableBytes / space.totalBytes;
+    return { freeFraction, pressure: pressureOf(space) };
   }
 
   #onHolder<T>(key: ShardKey, work: (store: DiskStore) => Promise<T>): Promise<T | undefined> | undefined {

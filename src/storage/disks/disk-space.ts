@@ -2,7 +2,7 @@
 
 import { hash } from 'node:crypto';
 import { sumOf } from '../../base/core/amounts.ts';
-import { fullBytesOf } from '../../base/platform/space-account.ts';
+import { UNKNOWN_SPACE, type Space } from '../../base/platform/space-account.ts';
 import { bootId } from '../../base/platform/boot-id.ts';
 import type { Disk } from './disk.ts';
 
@@ -25,15 +25,27 @@ export function fileSystemName(device: string, node: number): string {
   return hash('sha256', `${bootId() || node} ${device}`).slice(0, 16);
 }
 
+/** The sum of the file systems that can be read. */
+export function spaceOf(disks: readonly Disk[]): Space {
+  const spaces = onePerFileSystem(disks).map(({ space }) => space);
+  const sum = (field: keyof Space): number => sumOf(spaces, (space) => space[field]);
+  return {
+    totalBytes: sum('totalBytes'),
+    availableBytes: sum('availableBytes'),
+    nearFullBytes: sum('nearFullBytes'),
+    fullBytes: sum('fullBytes'),
+  };
+}
+
 /** The size of the file systems that can be read. */
 export function capacityBytes(disks: readonly Disk[]): number {
-  return sumOf(onePerFileSystem(disks), ({ space }) => space.totalBytes);
+  return spaceOf(disks).totalBytes;
 }
 
 /** The free space of the file systems that can be written. */
 export function freeBytes(disks: readonly Disk[]): number {
   const writable = disks.filter(({ condition }) => condition === 'ok');
-  return sumOf(onePerFileSystem(writable), ({ space }) => space.availableBytes);
+  return spaceOf(writable).availableBytes;
 }
 
 /** The dead bytes that compaction can free. It reads the totals of every segment. */
@@ -42,17 +54,16 @@ export function freeableBytes({ totals }: Pick<Disk, 'totals'>): number {
 }
 
 /**
- * What the disks can take before they reach the full watermark, which is a fraction of their size. It
- * includes the dead bytes that compaction frees when the room is needed.
+ * What the disks can take before they reach the full watermark. It includes the dead bytes that
+ * compaction frees when the room is needed.
  */
 export function roomBytes(
   disks: readonly Disk[],
-  fullFraction: number,
   deadBytesOf: (disk: Disk) => number = freeableBytes,
 ): number {
   return sumOf(byFileSystem(disks), (sharers) => {
-    const { availableBytes = 0, totalBytes = 0 } = sharers[0]?.space ?? {};
+    const { availableBytes, fullBytes } = sharers[0]?.space ?? UNKNOWN_SPACE;
     const deadBytes = sumOf(sharers, deadBytesOf);
-    return Math.max(0, availableBytes + deadBytes - fullBytesOf(totalBytes, fullFraction));
+    return Math.max(0, availableBytes + deadBytes - fullBytes);
   });
 }

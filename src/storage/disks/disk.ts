@@ -28,9 +28,15 @@ import {
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import type { Files, SpaceStat } from '../../base/platform/files.ts';
+import type { Files } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import type { Logger } from '../../base/platform/log.ts';
+import {
+  UNKNOWN_SPACE,
+  type Space,
+  type SpaceAccount,
+  type SpaceAccounts,
+} from '../../base/platform/space-account.ts';
 import { Task } from '../../base/platform/task.ts';
 import type { DiskStore, StoreTotals } from '../segments/shard-store.ts';
 import type { SegmentStoreOptions } from '../segments/store-options.ts';
@@ -69,6 +75,7 @@ export type MasterKeys = Pick<SegmentStoreOptions, 'masterKey' | 'previousMaster
 export interface DiskParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly owner: DiskOwner;
   readonly storeOptions: Omit<SegmentStoreOptions, 'directory' | 'files' | keyof MasterKeys>;
+  readonly accounts: SpaceAccounts;
   readonly createFiles: () => Files;
   readonly tickMs: number;
   readonly threadsMax: (disk: Disk) => number;
@@ -113,7 +120,7 @@ export class Disk {
   #opened: OpenedDisk | undefined;
   #closing: Promise<void> = Promise.resolve();
   #checking: Promise<void> | undefined;
-  #measured = { totalBytes: 0, availableBytes: 0, writtenBytes: 0 };
+  #account: SpaceAccount | undefined;
   #isNew = false;
   #tick = 0;
   #nextWriteProbeTick = 0;
@@ -164,10 +171,8 @@ export class Disk {
   }
 
   /** As of the last probe, less what the node has written to the file system since. */
-  get space(): SpaceStat {
-    const { totalBytes, availableBytes, writtenBytes } = this.#measured;
-    const sinceBytes = Math.max(0, this.#writtenBytes - writtenBytes);
-    return { totalBytes, availableBytes: Math.max(0, availableBytes - sinceBytes) };
+  get space(): Space {
+    return this.#account?.space ?? UNKNOWN_SPACE;
   }
 
   get totals(): StoreTotals | undefined {
@@ -381,7 +386,8 @@ export class Disk {
       return;
     }
     this.#opened = outcome;
-    await this.#measure();
+    this.#account = await this.#parts.accounts.of(this.#files, this.path);
+    await this.#account.measure();
     this.detectedKind = await this.#files.diskKindOf(this.path);
     const isSeparate = deviceOf(this.#files.identity ?? '') !== homeDevice;
     this.entry = { ...this.entry, store: outcome.store.totals().storeId, isSeparate };
@@ -403,17 +409,8 @@ export class Disk {
       this.#fail(`${this.path} is no longer mounted. Mount it again. ${this.#replaceRemedy()}`, 0);
       return;
     }
-    await this.#measure();
+    await this.#account?.measure();
     if (isThorough) await this.#probeWrites();
-  }
-
-  async #measure(): Promise<void> {
-    const writtenBytes = this.#writtenBytes;
-    this.#measured = { writtenBytes, ...(await this.#files.statfs(this.path)) };
-  }
-
-  get #writtenBytes(): number {
-    return this.#parts.storeOptions.accounts?.writtenBytesOn(deviceOf(this.#files.identity ?? '')) ?? 0;
   }
 
   async #probeWrites(): Promise<void> {

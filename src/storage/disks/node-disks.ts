@@ -17,7 +17,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { createSystemFiles, POOL_THREADS, systemFiles, type Files } from '../../base/platform/files.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import { memoryLimitBytes } from '../../base/platform/process-usage.ts';
-import type { Watermarks } from '../../base/platform/space-account.ts';
+import { SpaceAccounts, type Watermarks } from '../../base/platform/space-account.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
 import { Disk, TICK_MS, type DiskParts, type MasterKeys } from './disk.ts';
 import { DiskAllocator } from './disk-allocator.ts';
@@ -115,7 +115,10 @@ export class NodeDisks {
   ) {
     const { clock, logger, metrics, random } = runtime;
     const { storeOptions, owner, scheduler, tickMs = TICK_MS, createFiles = createSystemFiles } = plan;
-    const { watermarks } = storeOptions;
+    const {
+      watermarks,
+      accounts = new SpaceAccounts({ clock, logger, watermarks, keepsMetadataRoom: true }),
+    } = storeOptions;
     const { masterKey, previousMasterKey } = keys;
     this.plan = plan;
     this.#runtime = runtime;
@@ -127,7 +130,7 @@ export class NodeDisks {
     this.#fields = { node, nextId, ...(configuredPath !== undefined && { configuredPath }) };
     const isAlone = (): boolean => this.#all.length === 1;
     this.#diskParts = {
-      ...{ owner, storeOptions, createFiles, clock, logger, tickMs, homeDevice, isAlone },
+      ...{ owner, storeOptions, accounts, createFiles, clock, logger, tickMs, homeDevice, isAlone },
       checksHistory: plan.checksHistory === true,
       cachedIndexBytesMax: () => (memoryLimitBytes() * INDEX_CACHE_FRACTION) / this.#all.length,
       threadsMax: (disk) => this.#threadsMax(disk),
@@ -137,11 +140,10 @@ export class NodeDisks {
     const disks = (): readonly Disk[] => this.#all;
     const isLeftover = async (key: ShardKey): Promise<boolean> =>
       (await this.#cluster?.isLeftover(key)) ?? false;
-    const allocator = new DiskAllocator({ disks, fullFraction: watermarks.full, random, logger, isLeftover });
+    const allocator = new DiskAllocator({ disks, random, logger, isLeftover });
     const shared = { disks, allocator, locks: new KeyLocks(), logger };
     this.store = new DiskSet({
       ...shared,
-      watermarks,
       rotateMasterKey: (key) => this.#rotateMasterKey(key),
       close: () => this.#close(),
     });
@@ -150,7 +152,6 @@ export class NodeDisks {
       classKinds: plan.classKinds,
       allowsAnyDisk: plan.allowsAnyDisk,
       reportDamage: async (key) => this.#cluster?.reportDamage(key),
-      fullFraction: watermarks.full,
       markDuplicates: (disk) => {
         disk.entry = { ...disk.entry, hasDuplicates: true };
         return this.#save();

@@ -3,7 +3,7 @@
 
 import { sumOf } from '../../base/core/amounts.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { fullBytesOf } from '../../base/platform/space-account.ts';
+import { fullBytesOf, watermarksOn, type Watermarks } from '../../base/platform/space-account.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import type { RingMember } from '../../contracts/records.ts';
 import type { BlobLayout } from './blob-layout.ts';
@@ -42,18 +42,25 @@ interface Shortfall {
   readonly bytes?: { readonly needed: number; readonly available: number };
 }
 
-/** The bytes that fit before only the reserve is free. */
-function roomAbove(reserve: number, { free_bytes: free = 0, capacity_bytes: capacity = 0 }: Space): number {
-  return Math.max(0, free - fullBytesOf(capacity, reserve));
+/** The fraction that a disk of this size keeps free. */
+export type Reserve = (capacityBytes: number) => number;
+
+export function reserveAt(level: 'full' | 'nearFull', watermarks: Watermarks): Reserve {
+  return (capacityBytes) => watermarksOn(capacityBytes, watermarks)[level];
+}
+
+/** The bytes that fit before only this fraction is free. */
+function roomAbove(fraction: number, { free_bytes: free = 0, capacity_bytes: capacity = 0 }: Space): number {
+  return Math.max(0, free - fullBytesOf(capacity, fraction));
 }
 
 /** What must become free before a disk has room, with the full watermark as `reserve`. */
 export function shortfallBytes(
   { free_bytes: free = 0, capacity_bytes: capacity = 0 }: Space,
-  reserve: number,
+  reserve: Reserve,
 ): number {
   const lastRoom = Math.min(LAST_ROOM_FRACTION * capacity, LAST_ROOM_BYTES_MAX);
-  return Math.max(0, Math.ceil(fullBytesOf(capacity, reserve) + lastRoom - free));
+  return Math.max(0, Math.ceil(fullBytesOf(capacity, reserve(capacity)) + lastRoom - free));
 }
 
 /** Whether each of the `width` shards of a new blob finds a disk, without being spread worse. */
@@ -104,7 +111,7 @@ export class PoolSpace {
   }
 
   /** Whether every shard of a new blob would find a disk. A node without a report is assumed to have room. */
-  takesBlob({ k, m }: BlobLayout, reserve: number): boolean {
+  takesBlob({ k, m }: BlobLayout, reserve: Reserve): boolean {
     const nodes = this.pool.active.map((member) => {
       const reported = this.#activeDisksOf(member.id)
         ?.map((disk) => ({ fileSystem: disk.file_system, hasRoom: shortfallBytes(disk, reserve) === 0 }))
@@ -129,28 +136,43 @@ export class PoolSpace {
   }
 
   /** The bytes that a node can take, with the full watermark as `reserve`. Infinity without a report. */
-  roomBytes(node: NodeId, reserve: number): number {
+  roomBytes(node: NodeId, reserve: Reserve): number {
     const status = this.#reports.get(node);
     if (status?.free_bytes === undefined) return Infinity;
     const disks = this.pool.kind === undefined ? undefined : this.#activeDisksOf(node);
     // Disks that share a file system each report all of it, so the room of the node limits their sum.
-    const onDisks = disks === undefined ? Infinity : sumOf(disks, (disk) => roomAbove(reserve, disk));
-    return this.#classReportOf(node)?.room_bytes ?? Math.min(onDisks, roomAbove(reserve, status));
+    const onDisks =
+      disks === undefined ? Infinity : sumOf(disks, (disk) => roomAbove(reserve(disk.capacity_bytes), disk));
+    return (
+      this.#classReportOf(node)?.room_bytes ??
+      Math.min(onDisks, roomAbove(this.reserveOn(node, reserve), status))
+    );
   }
 
-  isBelowReserve(node: NodeId, reserve: number): boolean {
-    return (this.#spaceOf(node)?.free_fraction ?? 1) < reserve;
+  /** The fraction that the disks of a node keep free together. */
+  reserveOn(node: NodeId, reserve: Reserve): number {
+    const sizes = this.#activeDisksOf(node)?.map((disk) => disk.capacity_bytes) ?? [];
+    const total = sumOf(sizes, (size) => size);
+    return total > 0
+      ? sumOf(sizes, (size) => size * reserve(size)) / total
+      : reserve(this.#spaceOf(node)?.capacity_bytes ?? 0);
+  }
+
+  isBelowReserve(node: NodeId, reserve: Reserve): boolean {
+    return (this.#spaceOf(node)?.free_fraction ?? 1) < this.reserveOn(node, reserve);
   }
 
   /** Whether an SSD that takes new shards has less than the reserve free. */
-  isShortOfSsd(reserve: number): boolean {
+  isShortOfSsd(reserve: Reserve): boolean {
     return this.nodes
       .flatMap((node) => this.#activeDisksOf(node) ?? [])
-      .some((disk) => disk.kind === 'ssd' && disk.free_bytes < disk.capacity_bytes * reserve);
+      .some(
+        (disk) => disk.kind === 'ssd' && disk.free_bytes < disk.capacity_bytes * reserve(disk.capacity_bytes),
+      );
   }
 
   /** The nodes that are below the reserve, or much fuller than the others. */
-  crowdedNodes(reserve: number): ReadonlySet<NodeId> {
+  crowdedNodes(reserve: Reserve): ReadonlySet<NodeId> {
     const reports = [...this.#reports.keys()].flatMap((node) => {
       const hasDisks = this.pool.kind === undefined || (this.#classReportOf(node)?.capacity_bytes ?? 0) > 0;
       const free = hasDisks ? this.#spaceOf(node)?.free_fraction : undefined;
@@ -159,19 +181,20 @@ export class PoolSpace {
     const total = sumOf(reports, ({ free }) => free);
     const others = Math.max(1, reports.length - 1);
     const crowded = reports.filter(
-      ({ free }) => free < Math.max(reserve, (FREE_SHARE_MIN * (total - free)) / others),
+      ({ node, free }) =>
+        free < Math.max(this.reserveOn(node, reserve), (FREE_SHARE_MIN * (total - free)) / others),
     );
     return new Set(crowded.map(({ node }) => node));
   }
 
   /** The first node that could not hold its share, if the pool held `totalBytes` of shards in this layout. */
-  shortfall({ k, m }: BlobLayout, totalBytes: number, reserve: number): Shortfall | undefined {
+  shortfall({ k, m }: BlobLayout, totalBytes: number, reserve: Reserve): Shortfall | undefined {
     const shares = this.#sharesOf(k + m);
     for (const node of this.nodes) {
       const space = this.#spaceOf(node);
       if (space?.capacity_bytes === undefined) return { node };
       const needed = totalBytes * (shares.get(node) ?? 0) - (space.used_bytes ?? 0);
-      const available = roomAbove(reserve, space);
+      const available = roomAbove(this.reserveOn(node, reserve), space);
       if (needed > available) return { node, bytes: { needed, available } };
     }
     return undefined;

@@ -12,7 +12,7 @@ import { settledWithin, type Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { supervise } from '../../base/platform/task.ts';
 import type { Config } from '../../contracts/config/config.ts';
-import { PoolSpace, type Reports } from './pool-space.ts';
+import { PoolSpace, reserveAt, type Reports } from './pool-space.ts';
 import type { NewBlob, PlacementRing, Pool } from './pool.ts';
 import {
   bytesOf,
@@ -161,8 +161,8 @@ export class WriteRoom {
   /** Whether a node may take more full copies than the ring gives it. */
   hasRoom(node: NodeId, pool: Pool): boolean {
     this.#refreshAfter(REFRESH_INTERVAL_MS);
-    const { fullFraction } = this.#parts.config.watermark;
-    const crowded = this.#crowded.get(pool) ?? new PoolSpace(pool, this.#reports).crowdedNodes(fullFraction);
+    const reserve = reserveAt('full', this.#parts.config.watermark);
+    const crowded = this.#crowded.get(pool) ?? new PoolSpace(pool, this.#reports).crowdedNodes(reserve);
     this.#crowded.set(pool, crowded);
     return !crowded.has(node);
   }
@@ -171,11 +171,11 @@ export class WriteRoom {
   classHasRoom(layout: WantedLayout): boolean {
     const { ring, config, clock } = this.#parts;
     const space = new PoolSpace(ring.poolOf(layout), this.#reports);
-    const hasPlenty = space.takesBlob(layout, config.watermark.nearFullFraction);
+    const hasPlenty = space.takesBlob(layout, reserveAt('nearFull', config.watermark));
     this.#refreshAfter(hasPlenty ? REFRESH_INTERVAL_MS : NEAR_FULL_INTERVAL_MS);
     const refusedMs = this.#refusedMs.get(layout.name) ?? -Infinity;
     if (clock.monotonicMs() - refusedMs < REFRESH_INTERVAL_MS) return false;
-    return hasPlenty || space.takesBlob(layout, config.watermark.fullFraction);
+    return hasPlenty || space.takesBlob(layout, reserveAt('full', config.watermark));
   }
 
   /** The nodes have refused a blob of this class, so it counts as full for a while. */

@@ -72,7 +72,7 @@ test('a release that does not sweep after a change of the ring', async () => {
 test('a release that does not report its disk space', async () => {
   let earlier: object = { capacity_bytes: undefined };
   const ring = ringWith([{ id: 1, weight: 1, state: 'active', since: 1 }]);
-  const watermark = { fullFraction: 0, nearFullFraction: 0 };
+  const watermark = { full: 0, nearFull: 0 };
   const report = async () =>
     refusalOf({ ring, watermark, reports: new Map([[1, await statusWith(earlier)]]) }, { k: 1, m: 0 }, 1) ??
     '';

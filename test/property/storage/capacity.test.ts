@@ -24,7 +24,7 @@ const HISTORIES = Number(process.env.CAPACITY_HISTORIES ?? 20);
 /** The directories of one file system with room for `shards`. */
 function disksOn(device: string, { shards, directories = 1 }) {
   const totalBytes = (shards * SHARD_BYTES) / (1 - FULL_FRACTION) + 1;
-  const space = { totalBytes, availableBytes: totalBytes };
+  const space = { totalBytes, availableBytes: totalBytes, fullBytes: FULL_FRACTION * totalBytes };
   return Array.from({ length: directories }, () => {
     const held = new Map();
     const append = async ({ key }) => {
@@ -44,10 +44,10 @@ function statusOf(disks, { k, m }) {
   const reportOf = (disk) => ({
     state: 'active',
     file_system: disk.device,
-    room_bytes: roomBytes([disk], FULL_FRACTION),
+    room_bytes: roomBytes([disk]),
     used_bytes: disk.held.size * SHARD_BYTES,
   });
-  const room = roomBytes(disks, FULL_FRACTION);
+  const room = roomBytes(disks);
   return {
     data_shards: k,
     parity_shards: m,
@@ -60,14 +60,14 @@ function statusOf(disks, { k, m }) {
 function clusterOf(shapes, code, random) {
   const nodes = shapes.map(({ fileSystems, domain, weight = 1 }, at) => {
     const all = fileSystems.flatMap((one, number) => disksOn(`${at}/${number}`, one));
-    const allocator = new DiskAllocator({ disks: () => all, fullFraction: FULL_FRACTION, random });
+    const allocator = new DiskAllocator({ disks: () => all, random });
     return { id: at + 1, domain, weight, state: 'active', since: 1, disks: all.length, all, allocator };
   });
   const ring = new Pool({ epoch: 1, nodes });
   const statuses = { ofAll: async () => new Map(nodes.map(({ id, all }) => [id, statusOf(all, code)])) };
   let writes = 0;
   const clock = { monotonicMs: () => 100 * writes };
-  const config = { watermark: { fullFraction: FULL_FRACTION } };
+  const config = { watermark: { full: FULL_FRACTION } };
   const room = new WriteRoom({ ring, config, statuses, clock, logger: silentLogger });
   const putSmall = (node, shard) => nodes[node - 1].allocator.open(shard);
   const shards = {
@@ -173,9 +173,9 @@ test('nodes that share a file system divide its room', () => {
 });
 
 test('dead bytes count as room, unless they cannot be freed', () => {
-  const space = { totalBytes: 1000, availableBytes: 40 };
+  const space = { totalBytes: 1000, availableBytes: 40, fullBytes: 50 };
   const disk = { device: 'a', space, totals: { deadBytes: 300, stuckBytes: 100 } };
-  expect(roomBytes([disk, disk], FULL_FRACTION)).toBe(390);
+  expect(roomBytes([disk, disk])).toBe(390);
 });
 
 test('the unequal disks of an earlier release limit the capacity too', () => {

@@ -113,7 +113,12 @@ describe('a node', () => {
       'watermark.full_fraction': 0.3,
       'watermark.near_full_fraction': 0.4,
     });
-    expect(settings.config.watermark).toEqual({ fullFraction: 0.3, nearFullFraction: 0.4 });
+    expect(settings.config.watermark).toEqual({
+      full: 0.3,
+      nearFull: 0.4,
+      isFullLimited: false,
+      isNearFullLimited: false,
+    });
     expect(settings.config.nodes[0].gateway.port).toBe(8443);
     const named = settings.problems().map((sentence) => /config unset (\S+)"/.exec(sentence)[1]);
     expect(named.sort()).toEqual(['later.key', 'repair.workers', 's3.domains', 's3.port']);

@@ -157,9 +157,9 @@ describe('the ring of a kind', () => {
     const check = new DrainCheck(1, withDraining(ringOf(both, both, both), departure));
     check.add(blobOf(HASHES[0], 'ssd'));
     const ask = async () => ({ free_bytes: GB, capacity_bytes: 2 * GB, ...report });
-    await expect(check.requireFeasible(new StatusCache(ask, clockWithoutTimeouts()), 0.05)).rejects.toThrow(
-      /Add a disk of the kind ssd/,
-    );
+    await expect(
+      check.requireFeasible(new StatusCache(ask, clockWithoutTimeouts()), { full: 0.05 }),
+    ).rejects.toThrow(/Add a disk of the kind ssd/);
   });
 });
 
@@ -176,7 +176,7 @@ function classBench(storageClasses: object[], ssds = [{ ssd: 1 }, { ssd: 1 }, {}
   const clock = { monotonicMs: () => state.nowMs };
   const room = new WriteRoom({
     ring,
-    config: { watermark: { fullFraction: 0.05, nearFullFraction: 0.15 } },
+    config: { watermark: { full: 0.05, nearFull: 0.15 } },
     statuses: new StatusCache(ask, clock),
     clock,
     logger: silentLogger,
@@ -290,7 +290,7 @@ test.each([1, 2])(
     const disksOf = (id) => [diskOf('hdd', 1), diskOf('hdd', id === full ? 0.05 : 1)];
     const reports = new Map(members.map(({ id }) => [id, { disks: disksOf(id) }]));
     const space = new PoolSpace(new Pool({ epoch: 1, nodes: members }), reports);
-    const hasRoom = (k) => space.takesBlob({ k, m: 1 }, 0.05);
+    const hasRoom = (k) => space.takesBlob({ k, m: 1 }, () => 0.05);
     expect([1, 2, 3].map(hasRoom)).toEqual([true, true, false]);
   },
 );

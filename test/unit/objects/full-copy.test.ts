@@ -91,7 +91,7 @@ test.each([
   ],
 ])('with the free fractions %j, the first copies go to %j', async (free, expected) => {
   const ask = async (id) => ({ free_fraction: free[id - 1] });
-  const config = { watermark: { fullFraction: 0.05 } };
+  const config = { watermark: { full: 0.05 } };
   const parts = {
     ring: ringOf({}, {}, {}),
     config,

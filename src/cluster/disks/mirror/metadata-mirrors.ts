@@ -12,6 +12,7 @@
 
 import { sep } from 'node:path';
 import type { MirrorsStatus } from '../../../contracts/disk-status.ts';
+import { pressureOf } from '../../../base/platform/space-account.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import type { Disk } from '../../../storage/disks/disk.ts';
 import type { DiskHistories } from '../history/disk-histories.ts';
@@ -22,8 +23,6 @@ export interface MirrorsParts extends DiskMirrorParts {
   /** The directory with the view, and its device. */
   readonly home: { readonly path: string; readonly device: string };
   readonly cluster: () => { readonly nodes: number; readonly parity: number; readonly isFinalized: boolean };
-  /** A disk with less free space than this fraction of its size is nearly full. */
-  readonly nearFull: number;
   /** A disk gets a mirror only after its description. */
   readonly histories: Pick<DiskHistories, 'isDescribed' | 'failureOf'>;
 }
@@ -92,9 +91,9 @@ export class MetadataMirrors {
   get pausesReclaim(): boolean {
     const state = this.status?.state;
     if (state === 'writing') return true;
-    const { disks, nearFull } = this.#parts;
+    const { disks } = this.#parts;
     const writable = disks().filter(({ condition }) => condition === 'ok');
-    if (writable.some(({ space }) => space.availableBytes < nearFull * space.totalBytes)) return false;
+    if (writable.some(({ space }) => pressureOf(space) !== 'none')) return false;
     if (disks().some(({ holdReason }) => holdReason !== undefined)) return true;
     if (state !== 'failed') return false;
     return this.#candidates().some(

@@ -49,16 +49,21 @@ const COMPACTION = table(
 
 export const MAINTENANCE = {
   watermark: table(
-    'Free disk space thresholds, as fractions of capacity.',
+    'Free disk space thresholds, as fractions of capacity. A value that you set has no limit in bytes.',
     {
-      near_full_fraction: number('Below this, writers are warned.', { ...FRACTION, default: 0.15 }),
+      near_full_fraction: number(
+        'Below this, writers are warned. The default is at most 256 GiB, or three times the full watermark if that is more.',
+        { ...FRACTION, default: 0.15, as: 'nearFull' },
+      ),
       full_fraction: number(
-        'Below this, writes fail with 507. A node keeps at least 5 % or 512 MiB free, whichever is less.',
-        { ...FRACTION, default: 0.05 },
+        'Below this, writes fail with 507. The default is at most 16 GiB. A node keeps at least 5 % or 512 MiB free, whichever is less.',
+        { ...FRACTION, default: 0.05, as: 'full' },
       ),
     },
     (fields, section) => {
-      if (fields.fullFraction <= fields.nearFullFraction) return fields;
+      const isNearFullLimited = !section.has('near_full_fraction');
+      const isFullLimited = !section.has('full_fraction');
+      if (fields.full <= fields.nearFull) return { ...fields, isNearFullLimited, isFullLimited };
       const remedy = 'Writers must be warned before they are refused.';
       return section.refuse('full_fraction', 'is above near_full_fraction', remedy);
     },

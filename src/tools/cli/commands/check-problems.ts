@@ -14,6 +14,7 @@ import type { StatusFacts } from './status.ts';
 import { doctorHint } from './status-text.ts';
 import { webhookStatusLines } from './webhook-text.ts';
 
+/** For the nodes of releases up to 0.6.0, which do not report their watermark. */
 const FREE_FRACTION_MIN = 0.15;
 const BACKLOG_AGE_MAX_MS = 6 * 3_600_000;
 /** The other warnings of `doctor` are advice, which a site may decide not to follow. */
@@ -88,13 +89,13 @@ function spaceProblems({ id, status }: NodeState): readonly Problem[] {
     const { waiting_bytes: waiting = 0, dead_bytes: dead = 0, stuck_bytes: stuck = 0 } = disk;
     const returning = dead - stuck + (disk.waiting_seconds === undefined ? 0 : waiting);
     const isLow =
-      disk.free_bytes + returning < FREE_FRACTION_MIN * disk.capacity_bytes ||
+      disk.free_bytes + returning < (disk.near_full_bytes ?? FREE_FRACTION_MIN * disk.capacity_bytes) ||
       returning < (disk.shortfall_bytes ?? 0);
     const percent = Math.floor((100 * disk.free_bytes) / disk.capacity_bytes);
     return (
       disk.state === 'active' &&
       isLow &&
-      `Disk ${disk.disk} of node ${id} has ${percent}% free. Add a disk, or delete objects.`
+      `Disk ${disk.disk} of node ${id} has ${percent}% free. Add a disk, or delete objects or other files.`
     );
   });
   return problems(

@@ -75,7 +75,7 @@ export function metadataRoleOf({ id, status }: ObservedNode, health: Health | un
   return status?.is_leader === true ? 'leader' : 'member';
 }
 
-/** A disk that is fuller than this gets a warning. */
+/** A fuller disk gets a coloured bar, and a warning if its node reports no watermark. */
 export const FULL_FRACTION = 0.85;
 
 export interface Space {

@@ -185,7 +185,12 @@ function diskWarningsOf(status: ObservedNode['status']): readonly (readonly [boo
     const name = `Disk ${disk.disk} (${nameText(disk.path)})`;
     return [
       [disk.problem !== undefined, `Disk ${disk.disk}: ${nameText(disk.problem ?? '')}`],
-      [isFull(disk), `${name} is nearly full.`],
+      [
+        disk.near_full_bytes === undefined
+          ? isFull(disk)
+          : disk.state === 'active' && disk.free_bytes < disk.near_full_bytes,
+        `${name} is nearly full.`,
+      ],
     ];
   });
 }

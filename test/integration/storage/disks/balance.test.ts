@@ -23,7 +23,7 @@ const WRITES = Array.from({ length: 60 }, (_, at) => at + 1);
 const keysOf = (width: number) =>
   WRITES.flatMap((write) => Array.from({ length: width }, (_, index) => keyOf(write, index)));
 const fill = (width: number) => Promise.all(keysOf(width).map((key) => store(node.store, key, SHARD_BYTES)));
-const wantsToMove = () => node.disks.all.some((disk) => BalancePlan.of(disk, node.disks.all, 0));
+const wantsToMove = () => node.disks.all.some((disk) => BalancePlan.of(disk, node.disks.all));
 const isClean = () => node.disks.all.every(({ entry }) => !entry.hasDuplicates);
 const settled = () => until(() => Promise.resolve(isClean() && !wantsToMove()));
 
@@ -109,7 +109,7 @@ test('a mirror of unequal disks does not look at shards that cannot move', async
   const { all } = node.disks;
   const stat = jest.spyOn(all[0]!.store!, 'stat');
   const key = keysOf(2).find((one) => node.holders(one).includes(1))!;
-  expect(await BalancePlan.of(all[0]!, all, 0)!.reserve(key)).toEqual([]);
+  expect(await BalancePlan.of(all[0]!, all)!.reserve(key)).toEqual([]);
   expect(stat).not.toHaveBeenCalled();
 });
 

@@ -75,6 +75,7 @@ test('they do not share a file system because another one is full, and the gauge
   await until(async () => values.size > 0);
   await gauges.stop();
   expect(values.get('predastore_segments_free_fraction')).toBeCloseTo(1 / 32);
+  expect(values.get('predastore_disk_nearly_full')).toBe(1);
 });
 
 test('a separation without room is retried less and less often, and ends once there is room', async () => {

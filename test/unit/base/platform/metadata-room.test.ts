@@ -2,15 +2,16 @@
 
 import { expect, test } from '@jest/globals';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { SpaceAccounts } from '../../../../src/base/platform/space-account.ts';
+import { DEFAULT_WATERMARKS, SpaceAccounts } from '../../../../src/base/platform/space-account.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 
 const MIB = 1024 * 1024;
 
 /** Two directories of one empty file system. */
-function accountsOn(totalBytes: number, full: number, logger = silentLogger) {
+function accountsOn(totalBytes: number, full: number | undefined, logger = silentLogger) {
   const parts = { clock: new TestClock(), logger, keepsMetadataRoom: true };
-  const accounts = new SpaceAccounts({ ...parts, watermarks: { nearFull: 0.15, full } });
+  const watermarks = { ...DEFAULT_WATERMARKS, ...(full !== undefined && { full, isFullLimited: false }) };
+  const accounts = new SpaceAccounts({ ...parts, watermarks });
   const files = {
     identityOf: async (path) => `1:${path}`,
     statfs: async () => ({ totalBytes, availableBytes: totalBytes }),
@@ -52,3 +53,19 @@ test.each([
   await accountsOn(total * MIB, full, { ...silentLogger, warn: (message) => warnings.push(message) });
   expect(warnings).toEqual(Array(count).fill(expect.stringContaining('full_fraction')));
 });
+
+test.each([
+  [100, undefined, 15, 5],
+  [1000, undefined, 150, 16],
+  [20_000, undefined, 256, 16],
+  [20_000, 0.05, 3000, 1000],
+  [20_000, 0.001, 256, 20],
+])(
+  '%i GiB with a watermark of %s are nearly full at %i GiB and full at %i',
+  async (total, full, ...marks) => {
+    const [{ space }] = await accountsOn(total * 1024 * MIB, full);
+    expect([space.nearFullBytes, space.fullBytes].map((bytes) => Math.round(bytes / 1024 / MIB))).toEqual(
+      marks,
+    );
+  },
+);

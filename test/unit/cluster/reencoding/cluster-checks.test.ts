@@ -28,7 +28,7 @@ function cluster(last, count = 6) {
   return {
     ring: ringWith(nodes.flatMap(({ member }) => member ?? [])),
     reports: new Map(nodes.map(({ id, status }) => [id, status ?? undefined])),
-    watermark: { fullFraction: 0.05, nearFullFraction: 0.15 },
+    watermark: { full: 0.05, nearFull: 0.15 },
   };
 }
 

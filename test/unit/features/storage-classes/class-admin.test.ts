@@ -43,7 +43,7 @@ function clusterWith({ movesGib = 0, transitionsGib = 0, isCounted = true, isFin
       observe: async () => ({
         ring,
         reports: new Map([[1, status]]),
-        watermark: { fullFraction: 0.05, nearFullFraction: 0.15 },
+        watermark: { full: 0.05, nearFull: 0.15 },
       }),
     },
     transitionsInto: async () => censusOf(transitionsGib),

@@ -98,6 +98,7 @@ test.each(
     'a rebuild': cluster({ shards_missing: 9, repairs_owed: 9, shards_to_spread: 2 }),
     'a first sweep': cluster({ shards_unchecked: 'it has just started' }),
     'a replica that advances': cluster({ metadata_replica_problem: REPLICA_BEHIND }),
+    'a disk above its own watermark': disk({ free_bytes: 10, near_full_bytes: 5 }),
     'space that is about to return': disk({ free_bytes: 10, waiting_bytes: 40, waiting_seconds: 60 }),
     're-encoding': cluster({ lowest_parity: 0, reencoding: { state: 'running' } }),
     'a short outage of a receiver': [...webhook(JUST_NOW), ...site({ oldest: JUST_NOW, problem: 'down' })],
