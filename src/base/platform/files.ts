@@ -13,6 +13,7 @@ import { errorOf, systemCodeOf } from '../core/errors.ts';
 import { whenSettled } from '../core/maybe-promise.ts';
 import { nativeCore, type NativeCore } from '../native/addon.ts';
 import { makeDirectory, syncDirectory } from './atomic-file.ts';
+import { blockBytesOf } from './block-size.ts';
 import { kindOfDevice } from './disk-kind-detection.ts';
 import { Limiter } from './limiter.ts';
 import { isInHole, punchHole, syncFileSystem } from './file-holes.ts';
@@ -356,9 +357,10 @@ const pathOperations: Omit<Files, 'open'> = {
   syncDirectory,
   statfs: async (path) => {
     const stat = await promises.statfs(path);
+    const blockBytes = await blockBytesOf(path, stat);
     return {
-      totalBytes: stat.blocks * stat.bsize,
-      availableBytes: stat.bavail * stat.bsize,
+      totalBytes: stat.blocks * blockBytes,
+      availableBytes: stat.bavail * blockBytes,
       type: stat.type,
     };
   },
