@@ -84,8 +84,8 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: 'Disk {{ $labels.disk }} of node {{ $labels.instance }} has failed or is read-only.'
-          action: 'Run predastore disk list for the cause. Mount the disk again, or replace it (predastore disk replace).'
+          summary: 'Disk {{ $labels.disk }} of node {{ $labels.instance }} has failed or refuses writes.'
+          action: 'Run predastore status for the cause. Correct it, mount the disk again, or replace it (predastore disk replace).'
       - alert: PredastoreShardsOwed
         expr: max by (instance) (predastore_repair_outstanding_shards) > 0
         for: 1h

@@ -23,6 +23,10 @@ export const diskStatus = object({
   kind: oneOf(DISK_KINDS, 'Detected, or set by the operator; absent if it is unknown.').optional(),
   sync_ms: counter('The time of a sync, rounded up; absent without a recent measurement.').optional(),
   problem: text(1024, 'What is wrong with the disk; absent if nothing is.').optional(),
+  refusal: text(
+    1024,
+    'Why it has just refused a write although it has free bytes, with the remedy. The text follows the name of the disk.',
+  ).optional(),
   held: text(
     1024,
     'Why it may hold data that the metadata does not know. Nothing is deleted from it until that is accepted.',

@@ -335,7 +335,7 @@ export class NodeServices {
       AdminErasure: reencoding.answer,
       AdminConvertBucket: reencoding.convert,
       AdminDoctor: doctorHandler(
-        { ...examined, usage: metadata.usage, iam: identities.iam, webhooks: metadata.records(WEBHOOKS) },
+        { ...examined, metadata, iam: identities.iam, webhooks: metadata.records(WEBHOOKS) },
         this.#runtime,
       ),
     });

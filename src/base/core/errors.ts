@@ -132,6 +132,8 @@ export function messageOf(error: unknown): string {
 /** The `code` of a Node system error (`ENOENT`, `EIO`), also inside jest where `instanceof Error` fails. */
 export function systemCodeOf(error: unknown): string | undefined {
   if (typeof error !== 'object' || error === null || !('code' in error)) return undefined;
+  // libuv has no name for this error of Linux, so Node.js calls it unknown.
+  if ('errno' in error && error.errno === -122) return 'EDQUOT';
   return typeof error.code === 'string' ? error.code : undefined;
 }
 

@@ -29,6 +29,7 @@ export type CheckName =
   | 'certificates'
   | 'iam'
   | 'policies'
+  | 'uploads'
   | 'configuration';
 
 /** Worst first. */

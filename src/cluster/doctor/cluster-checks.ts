@@ -120,6 +120,9 @@ function checkStatus(status: Status, isSelfChecked: boolean, nowMs: number): rea
   return [
     checkReadiness(status),
     ...checkRoom(status),
+    ...(status.disks ?? []).flatMap(({ path, refusal }) =>
+      refusal === undefined ? [] : failed('disks', `A write to ${path} has failed.`, `The disk ${refusal}`),
+    ),
     ...(status.deletion_holds ?? []).map(holdWarning),
     ...checkConflicts(status, isSelfChecked),
     ...(coreProblem === undefined

@@ -70,8 +70,13 @@ function writeFailure(directory: string, error: unknown): Check {
     case 'EPERM':
       return unknown('fsync', detail, "Run the command as root, and see the node's `files` check.");
     case 'ENOSPC':
+      return failed(
+        'fsync',
+        detail,
+        `Free space or add a disk. See \`df -h ${shellQuoted(directory)}\`. If that shows free bytes, it may lack inodes (option -i), or on Btrfs room for metadata.`,
+      );
     case 'EDQUOT':
-      return failed('fsync', detail, `Free space or add a disk. See \`df -h ${shellQuoted(directory)}\`.`);
+      return failed('fsync', detail, 'A disk quota is used up. Raise it.');
     case 'ENOENT':
       return failed('fsync', detail, 'Mount the disk.');
     case 'EROFS':

@@ -6,17 +6,19 @@ import { recommendedAfter } from '../../net/bus/server-version.ts';
 import type { NodeConfig } from '../../contracts/config/config.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
-import type { BucketRecord, NodeRecord } from '../../contracts/records.ts';
+import type { NodeRecord } from '../../contracts/records.ts';
 import { present } from '../../base/core/assert.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { warningsAboutNode } from '../../base/platform/node-release.ts';
 import { memoryLimitBytes } from '../../base/platform/process-usage.ts';
 import { installedRelease, releaseText, RUNNING_RELEASE } from '../../base/platform/version.ts';
+import { calendarOf } from '../../objects/expiry.ts';
 import { checkBucketPolicies } from './bucket-policies.ts';
 import { attempt, ok, warning, worstFirst, type Check } from './check.ts';
 import { accountOf } from './file-access.ts';
 import { checkIamRecords, type IamInspector } from './iam-records.ts';
 import { MachineChecks, type DoctorRuntime } from './machine-checks.ts';
+import { checkOldUploads, type UploadSources } from './old-uploads.ts';
 import { checkMemory, checkRedundancy } from './production.ts';
 
 /** The limit of the schema. */
@@ -26,8 +28,7 @@ export interface DoctorSources {
   readonly settings: NodeSettings;
   readonly members: Pick<MemberTable, 'list' | 'ring' | 'isFinalized'>;
   readonly webhooks: { list(): readonly unknown[] };
-  /** From the local view, because the checks must also run without a quorum. */
-  readonly usage: { buckets(): readonly BucketRecord[] };
+  readonly metadata: UploadSources;
   readonly iam: IamInspector | undefined;
   readonly adminStatus: () => Promise<Pick<ReplyOf<'AdminStatus'>, 'disks'>>;
   readonly bus: { readonly control: { readonly nats: { readonly info?: { readonly version: string } } } };
@@ -60,11 +61,13 @@ async function checkNode(sources: DoctorSources, machine: MachineChecks, nowMs: 
   // A store that replaced MinIO under an earlier release has only the second setting.
   const replacesMinio = config.s3.minioDialect || config.s3.ignoreCannedAcls;
   const policies = await attempt('policies', () =>
-    checkBucketPolicies(sources.usage.buckets(), replacesMinio),
+    checkBucketPolicies(sources.metadata.usage.buckets(), replacesMinio),
   );
+  const { dayMs } = calendarOf(config.maintenance.lifecycle);
+  const uploads = await attempt('uploads', () => checkOldUploads(sources.metadata, nowMs, dayMs));
   const production = [checkMemory(memoryLimitBytes()), checkRedundancy(settings.config.erasure.parityShards)];
   const all = [...checks, ...production, ...records, ...checkEventTargets(sources), ...policies, ...versions];
-  return worstFirst(all).slice(0, CHECKS_MAX);
+  return worstFirst([...all, ...uploads]).slice(0, CHECKS_MAX);
 }
 
 /** `predastore init` sets the value. Other clusters accept what 4a6b62f did until they set one. */

@@ -8,7 +8,7 @@ type Status = ReplyOf<'AdminStatus'>;
 type Disk = NonNullable<Status['disks']>[number];
 
 const KEPT =
-  'Old versions, snapshots and copies keep the data of a deleted object until they are removed too.';
+  'Old versions, snapshots and copies keep the data of a deleted object until they are removed too. Unfinished uploads keep their parts, and the doctor command names old ones.';
 
 export function disksOf(nodes: readonly { readonly status?: Status | undefined }[]): readonly Disk[] {
   return nodes.flatMap(({ status }) => status?.disks ?? []);
@@ -64,7 +64,22 @@ export function roomAdvice(disks: readonly Disk[]): string {
       : `${wait} on ${recovering.length} of ${counted(full.length, 'full disk')}. If that is not enough, free space or delete objects. ${KEPT}`;
   if (full.some((disk) => held(disk) > 0 || disk.held !== undefined))
     return 'Deleting objects makes no room until the other faults of the disks or the metadata are resolved.';
-  return `Free space, or delete objects. ${KEPT}`;
+  const fileSystems = full.filter((disk) => sharersOf(disk, full)[0] === disk);
+  const shardBytes = sumOf(
+    fileSystems.flatMap((disk) => sharersOf(disk, disks)),
+    used,
+  );
+  const otherBytes = sumOf(fileSystems, (disk) => disk.capacity_bytes - disk.free_bytes) - shardBytes;
+  if (otherBytes <= shardBytes) return `Free space, or delete objects. ${KEPT}`;
+  const lacking = bytesText(sumOf(fileSystems, (disk) => disk.shortfall_bytes ?? 0));
+  const cause = `Objects take only ${bytesText(shardBytes)} there, and other files take ${bytesText(otherBytes)}. Free at least ${lacking}, or lower watermark.full_fraction if much is still free.`;
+  return full.some((disk) => isRelievedBy(used, disk, disks))
+    ? `${cause} You can also delete objects. ${KEPT}`
+    : cause;
+}
+
+function used(disk: Disk): number {
+  return disk.used_bytes;
 }
 
 function isRelievedBy(bytesOf: (disk: Disk) => number, disk: Disk, all: readonly Disk[]): boolean {

@@ -169,7 +169,8 @@ function storageOf(
 }
 
 function diskFaultsOf({ id, status }: NodeObservation): readonly string[] {
-  return (status?.disks ?? []).flatMap(({ disk, state }) => {
+  return (status?.disks ?? []).flatMap(({ disk, state, refusal }) => {
+    if (refusal !== undefined) return `Disk ${disk} of node ${id} ${refusal}`;
     if (state !== 'failed' && state !== 'read-only') return [];
     const fault = state === 'failed' ? 'has failed' : 'is read-only';
     return `Disk ${disk} of node ${id} ${fault}. Run "predastore disk list" for the cause, and replace it.`;

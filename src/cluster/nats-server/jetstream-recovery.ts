@@ -138,6 +138,7 @@ export class JetStreamRecovery {
     const { files, store } = this.#parts;
     const { availableBytes } = await files.statfs(store);
     if (availableBytes < WORKING_ROOM_BYTES) return 'the disk is full';
-    return (await probeWrite(files, store)) === 'read-only' ? 'the disk is read-only' : undefined;
+    const state = await probeWrite(files, store);
+    return state === 'writable' ? undefined : `the disk is ${state}`;
   }
 }

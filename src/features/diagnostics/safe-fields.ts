@@ -21,7 +21,7 @@ const NODE_STATUS = fields(
   {
     disks: fields(`disk path state kind problem held capacity_bytes used_bytes free_bytes shards live_bytes
   waiting_bytes waiting_seconds dead_bytes due_bytes due_seconds stuck_bytes reserved_bytes shortfall_bytes file_system
-  near_full_bytes
+  near_full_bytes refusal
   room_bytes sync_ms`),
     deletion_holds: fields('cause steps only_delays summary reason remedy'),
     metadata_mirrors: fields('state disks separate problem'),

@@ -61,6 +61,9 @@ export function uploadTable(parts: TableParts) {
       return view.read((tables) => scanUploads(tables, query));
     },
 
+    /** Like `list`, from the local view without a barrier. */
+    viewed: (query: UploadQuery): UploadPage => view.read((tables) => scanUploads(tables, query)),
+
     /** The last writer of a part number wins. */
     putPart: (
       { bucketId, uploadId }: UploadAddress,

@@ -48,7 +48,7 @@ export function startDiskGauges(disks: NodeDisks, { clock, logger, metrics }: Ru
     for (const disk of status.disks) {
       const labels = { disk: String(disk.disk) };
       gauges.failed.set(Number(disk.state === 'failed'), labels);
-      gauges.readOnly.set(Number(disk.state === 'read-only'), labels);
+      gauges.readOnly.set(Number(disk.state === 'read-only' || disk.refusal !== undefined), labels);
       const isNearlyFull = disk.state === 'active' && disk.free_bytes < (disk.near_full_bytes ?? 0);
       gauges.nearlyFull.set(Number(isNearlyFull), labels);
       gauges.capacity.set(disk.capacity_bytes, labels);

@@ -21,12 +21,12 @@ export async function storeIdAt(files: Files, path: string): Promise<string | un
   return state?.current.storeId.toString('hex');
 }
 
-/** Writes and syncs one page. A full disk counts as writable. Rejects if the disk fails in another way. */
+/** Writes and syncs one page. Rejects if the disk fails although it is neither full nor read-only. */
 export async function probeWrite(
   files: Files,
   path: string,
   sync = (file: OpenFile): Promise<void> => file.datasync(),
-): Promise<'writable' | 'read-only'> {
+): Promise<'writable' | 'full' | 'read-only'> {
   const probe = join(path, PROBE_FILE);
   try {
     await ifExists(files.unlink(probe));
@@ -41,10 +41,28 @@ export async function probeWrite(
     return 'writable';
   } catch (error) {
     const code = systemCodeOf(error) ?? '';
-    if (FULL_CODES.includes(code)) return 'writable';
+    if (FULL_CODES.includes(code)) return 'full';
     if (READ_ONLY_CODES.includes(code)) return 'read-only';
     throw error;
   }
+}
+
+const NO_PERMISSION = 'Check the owner, the modes and the attributes of its files.';
+const REFUSAL_ADVICE: Readonly<Record<string, string>> = {
+  ENOSPC:
+    'Its file system may have no free inodes ("df -i"), or on Btrfs no room for metadata ("btrfs filesystem usage"). Remove other files there, or enlarge it.',
+  EDQUOT: 'A disk quota is used up. Raise it, or remove files that count towards it.',
+  EFBIG:
+    'The size of files is limited. Remove the limit of the process ("ulimit -f", LimitFSIZE), or use a file system for files above 4 GiB.',
+  EACCES: NO_PERMISSION,
+  EPERM: NO_PERMISSION,
+};
+
+/** Explains the error of a write to a disk that has free bytes. Undefined if it is not a refusal. */
+export function refusalOf(error: unknown): string | undefined {
+  const code = systemCodeOf(error) ?? '';
+  const advice = REFUSAL_ADVICE[code];
+  return advice && `has free bytes, but refuses writes (${code}). ${advice}`;
 }
 
 /** The device part of a result of `Files.identityOf`. */

@@ -93,6 +93,7 @@ function statusOf(disk: Disk, node: NodeDisks, counts: Counts): DiskStatus {
     state: stateOf(disk, node),
     ...hardwareOf(disk),
     ...(problem !== undefined && { problem }),
+    ...(disk.refusal !== undefined && { refusal: disk.refusal }),
     ...(disk.holdReason !== undefined && { held: disk.holdReason.slice(0, TEXT_LENGTH_MAX) }),
     capacity_bytes: capacityBytes([disk]),
     used_bytes: 0,

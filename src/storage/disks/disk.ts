@@ -32,6 +32,7 @@ import type { Files } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import {
+  pressureOf,
   UNKNOWN_SPACE,
   type Space,
   type SpaceAccount,
@@ -41,7 +42,7 @@ import { Task } from '../../base/platform/task.ts';
 import type { DiskStore, StoreTotals } from '../segments/shard-store.ts';
 import type { SegmentStoreOptions } from '../segments/store-options.ts';
 import { DiskFiles } from './disk-files.ts';
-import { deviceOf, storeIdAt } from './disk-probe.ts';
+import { deviceOf, refusalOf, storeIdAt } from './disk-probe.ts';
 import type { DiskEntry, DiskOwner } from './disk-records.ts';
 import { cacheIndex } from './index-cache.ts';
 import { openDisk, type OpenedDisk } from './open-disk.ts';
@@ -53,6 +54,8 @@ const SLOW_TICKS = 2;
 /** Twice the time after which Linux resets a SCSI or NVMe device. */
 const HUNG_TICKS = 30;
 const WRITE_PROBE_TICKS = 15;
+/** A refused write is reported until the next probe has had time to repeat it. */
+const REFUSAL_TICKS = WRITE_PROBE_TICKS + 3;
 /** How long a tick waits for the thread pool. */
 const POOL_WAIT_TICKS = 5;
 /** A disk that returned errors is not retried for this long, so that its state does not flap. */
@@ -121,6 +124,7 @@ export class Disk {
   #closing: Promise<void> = Promise.resolve();
   #checking: Promise<void> | undefined;
   #account: SpaceAccount | undefined;
+  #refusal: { readonly text: string; readonly untilTick: number } | undefined;
   #isNew = false;
   #tick = 0;
   #nextWriteProbeTick = 0;
@@ -163,6 +167,12 @@ export class Disk {
   /** What is wrong and what to do about it; undefined while the disk is ok. */
   get problem(): string | undefined {
     return this.#problem;
+  }
+
+  /** Why a recent write was refused although the disk is ok and not full. Writes are still attempted. */
+  get refusal(): string | undefined {
+    const { text, untilTick = 0 } = this.#refusal ?? {};
+    return this.#tick < untilTick && this.#shouldTakeWrites ? text : undefined;
   }
 
   /** Undefined unless the disk can be read. */
@@ -411,6 +421,12 @@ export class Disk {
     }
     await this.#account?.measure();
     if (isThorough) await this.#probeWrites();
+    // A refusal that a full or read-only disk explains must not appear when that state ends.
+    if (!this.#shouldTakeWrites) this.#refusal = undefined;
+  }
+
+  get #shouldTakeWrites(): boolean {
+    return this.#condition === 'ok' && pressureOf(this.space) !== 'full';
   }
 
   async #probeWrites(): Promise<void> {
@@ -439,6 +455,8 @@ export class Disk {
   }
 
   #noteError(error: unknown, path: string, isRead: boolean): void {
+    const text = isRead || !this.#shouldTakeWrites ? undefined : refusalOf(error);
+    if (text !== undefined) this.#refusal = { text, untilTick: this.#tick + REFUSAL_TICKS };
     // The store removes files that may not exist, and handles a full disk itself.
     if (['ENOENT', 'ENOSPC', 'EDQUOT'].includes(systemCodeOf(error) ?? '')) return;
     if (this.#condition !== 'ok' && !(this.#condition === 'read-only' && isRead)) return;

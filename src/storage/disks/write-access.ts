@@ -61,7 +61,7 @@ export class WriteAccess {
     const { files, path, clock } = this.#parts;
     const sync = async (file: OpenFile): Promise<void> => this.syncTime.add(await timeSync(file, clock));
     try {
-      if ((await probeWrite(files, path, sync)) === 'writable') return undefined;
+      if ((await probeWrite(files, path, sync)) !== 'read-only') return undefined;
       return `${path} is read-only. ${READ_ONLY_REMEDY}, or remove the disk.`;
     } catch (error) {
       if (!isDeviceError(error)) throw error;

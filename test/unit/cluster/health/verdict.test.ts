@@ -433,11 +433,28 @@ describe('full storage', () => {
     [[{ ...IN_GRACE, dead_bytes: 40, stuck_bytes: 1 }], 'Old versions, snapshots', true],
     [[{ waiting_bytes: 500 }], 'Deleting objects makes no room until', false],
     [[{ shortfall_bytes: undefined }], 'Free space', true],
+    [[{}], 'Unfinished uploads', true],
+    [[{ capacity_bytes: 900, free_bytes: 0, used_bytes: 0 }], 'watermark.full_fraction', false],
+    [
+      [1, 2].map(() => ({ capacity_bytes: 900, free_bytes: 0, file_system: 'a' })),
+      'other files take 500 B',
+      true,
+    ],
   ])('the advice for disks that lack 100 bytes and have %j', (reports, advice, asksToDelete) => {
-    const disks = reports.map((report) => ({ ...disk('active'), shortfall_bytes: 100, ...report }));
+    const disks = reports.map((report) => ({
+      ...disk('active'),
+      shortfall_bytes: 100,
+      used_bytes: 200,
+      ...report,
+    }));
     const [reason] = verdict([up(1, { disks, full_disks: disks.length })]).reasons;
     expect(reason).toContain(advice);
     expect(reason.includes('delete objects')).toBe(asksToDelete);
+  });
+
+  test('a disk that refuses writes is not healthy, although it has room', () => {
+    const { state, reasons } = verdict([up(1, { disks: [{ ...disk('active'), refusal: 'refuses.' }] })]);
+    expect([state, reasons[0]]).toEqual(['degraded', 'Disk 1 of node 1 refuses.']);
   });
 
   test('it is named beside a failed disk, and after the reasons that delay a restart', () => {

@@ -38,7 +38,7 @@ function start(complaint: string, fault?: string) {
   return { state, restartsAfter };
 }
 
-test.each(['ENOSPC', 'EIO', 'EROFS'])('the restart waits until %s has gone', async (fault) => {
+test.each(['ENOSPC', 'EDQUOT', 'EIO', 'EROFS'])('the restart waits until %s has gone', async (fault) => {
   const { state, restartsAfter } = start(DISABLED, fault);
   expect(await restartsAfter(100)).toBe(0);
   state.fault = undefined;

@@ -1,0 +1,44 @@
+// Reports the buckets with old multipart uploads, whose parts take space that no listing of objects shows.
+
+import { bytesText } from '../../base/core/amounts.ts';
+import type { UsageTable } from '../../contracts/usage.ts';
+import type { UploadTable } from '../../metadata/tables/upload-table.ts';
+import { counted } from '../health/phrases.ts';
+import { warning, type Check } from './check.ts';
+
+const AGE_DAYS_MIN = 7;
+/** The check reads the first page of uploads in this many buckets, those with the most bytes in parts. */
+const BUCKETS_MAX = 20;
+const FIRST_PAGE = { prefix: '', delimiter: '', keyMarker: '', uploadIdMarker: '', limit: 1000 };
+const REMEDY =
+  'If no client will complete them, abort them with a lifecycle rule. See docs/guide/lifecycle.md#abort-unfinished-uploads.';
+
+/** From the local view, because the checks must also run without a quorum. */
+export interface UploadSources {
+  readonly usage: Pick<UsageTable, 'buckets' | 'of'>;
+  readonly uploads: Pick<UploadTable, 'viewed'>;
+}
+
+export function checkOldUploads(
+  { usage, uploads }: UploadSources,
+  nowMs: number,
+  dayMs: number,
+): readonly Check[] {
+  const hasOld = (bucketId: string): boolean =>
+    uploads
+      .viewed({ bucketId, ...FIRST_PAGE })
+      .entries.some(
+        (entry) =>
+          entry.kind === 'upload' && nowMs - Date.parse(entry.upload.record.initiated) > AGE_DAYS_MIN * dayMs,
+      );
+  const found = usage
+    .buckets()
+    .map(({ id, name }) => ({ id, name, ...usage.of(id) }))
+    .filter((bucket) => bucket.uploads > 0)
+    .sort((a, b) => b.partBytes - a.partBytes)
+    .slice(0, BUCKETS_MAX)
+    .filter(({ id }) => hasOld(id))
+    .map((one) => `${one.name} (${bytesText(one.partBytes)} in ${counted(one.uploads, 'open upload')})`);
+  const detail = `Some unfinished uploads are older than ${AGE_DAYS_MIN} days in these buckets: ${found.join(', ')}.`;
+  return found.length === 0 ? [] : [warning('uploads', detail, REMEDY)];
+}
