@@ -224,6 +224,8 @@ export class DiskNode {
       diskKindOf: (path) => Promise.resolve(this.detectedKinds.get(path)),
       statfs: (path) =>
         hooked('statfs', path, async () => ({
+          // A disk whose size the test has set is ext4.
+          type: 0xef53,
           ...(this.spaces.get(path) ?? (await systemFiles.statfs(path))),
         })),
       identityOf: async (path) => {

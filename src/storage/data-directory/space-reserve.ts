@@ -18,6 +18,7 @@ import { messageOf } from '../../base/core/errors.ts';
 import { MIB } from '../../base/core/limits.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Files, SpaceStat } from '../../base/platform/files.ts';
+import { commitFreedSpace, freesInPlace } from '../../base/platform/freed-space.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { RepeatedNotice } from '../../base/platform/repeated-notice.ts';
 import { metadataRoomOf, spaceAccountsOf, WORKING_ROOM_BYTES } from '../../base/platform/space-account.ts';
@@ -64,7 +65,7 @@ export class SpaceReserve {
   /** Releases the reserve on each full disk. Call it before a start writes anything. */
   makeRoom(): Promise<void> {
     return this.#inEachPlace(async (directory, space, heldBytes) => {
-      if (heldBytes > 0 && isShort(space)) await this.#shrink(directory, 0);
+      if (heldBytes > 0 && isShort(space)) await this.#shrink(directory, space, 0);
     });
   }
 
@@ -88,7 +89,7 @@ export class SpaceReserve {
       if (!isShort(space, factor)) return this.#grow(directory, heldBytes, wantedBytes);
       const keptBytes = lostBytes >= FALLING_BYTES ? wantedBytes / 2 : wholeMib(wantedBytes / 3);
       if (heldBytes <= keptBytes) return;
-      await this.#shrink(directory, keptBytes);
+      await this.#shrink(directory, space, keptBytes);
       this.#availableBytes.set(directory, space.availableBytes + heldBytes - keptBytes);
     });
   }
@@ -114,7 +115,7 @@ export class SpaceReserve {
       logger.warn('failed to create or release the space reserve', { reason });
   }
 
-  async #shrink(directory: string, keptBytes: number): Promise<void> {
+  async #shrink(directory: string, { type }: SpaceStat, keptBytes: number): Promise<void> {
     const { files, logger } = this.#parts;
     const path = join(directory, RESERVE_FILE);
     if (keptBytes === 0) await files.unlink(path);
@@ -122,6 +123,7 @@ export class SpaceReserve {
       const file = await files.open(path, 'update');
       await file.truncate(keptBytes).finally(() => file.close());
     }
+    if (!freesInPlace(type)) await commitFreedSpace({ files, directory, logger });
     logger.warn('the disk is full: the space reserve was released', { directory, keptBytes });
   }
 
@@ -141,8 +143,11 @@ export class SpaceReserve {
         // Random, so that no file system compresses it away.
         const block = randomFillSync(Buffer.alloc(MIB));
         const writer = claim.writerOf(file);
-        for (let at = 0; at < bytes; at += MIB)
+        for (let at = 0; at < bytes; at += MIB) {
           await writer.pwrite(block.subarray(0, bytes - at), heldBytes + at);
+          // Each sync ends an extent, and a truncation on Btrfs frees only whole ones.
+          if (!freesInPlace(space.fileSystemType)) await file.datasync();
+        }
         await file.datasync();
       } finally {
         await file.close();

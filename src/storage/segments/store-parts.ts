@@ -2,10 +2,10 @@
 
 import { dirname, join } from 'node:path';
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
+import { freesInPlace } from '../../base/platform/freed-space.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { STORE_ID_BYTES, createKeySlot, rewrapKeys, unwrapWith, type KeyRing } from './format/data-key.ts';
-import { freesInPlace } from './compaction/reclaim-policy.ts';
 import { lockDirectory, type DirectoryLock } from './directory-lock.ts';
 import { onDisk } from './disk-errors.ts';
 import { FileCache } from './read/file-cache.ts';
@@ -146,7 +146,7 @@ async function assemble(
     keys,
     random,
     isReadOnly,
-    freesInPlace: freesInPlace(space),
+    freesInPlace: freesInPlace(space.fileSystemType),
     inlineBytesMax: options.inlineBytesMax,
     directory: segmentsDirectory,
     segmentBytesMax: () => options.segmentBytesMax ?? segmentBytesFor(space.totalBytes),

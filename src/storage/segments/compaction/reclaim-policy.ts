@@ -31,17 +31,6 @@ const BLOCKED_AFTER_MS = 30_000;
 /** Room is made for a refused write for this long. */
 const REFUSAL_MS = 300_000;
 
-/** ext4, XFS and tmpfs, by the magic numbers of statfs(2). */
-const FREEING_IN_PLACE = new Set([0xef53, 0x58465342, 0x01021994]);
-
-/**
- * Whether holes and truncation are known to free their bytes. Btrfs frees only whole extents, and ZFS whole
- * records, whatever `stat` says about the file.
- */
-export function freesInPlace({ fileSystemType }: SpaceAccount): boolean {
-  return fileSystemType !== undefined && FREEING_IN_PLACE.has(fileSystemType);
-}
-
 export class NeedMeter {
   readonly #space: SpaceAccount;
   readonly #clock: Clock;

@@ -12,10 +12,11 @@
 import { sumOf } from '../../../base/core/amounts.ts';
 import { errorCodeOf } from '../../../base/core/errors.ts';
 import { MIB } from '../../../base/core/limits.ts';
+import { commitFreedSpace, type CommitParts } from '../../../base/platform/freed-space.ts';
 import { onDisk } from '../disk-errors.ts';
 import type { Segment } from '../write/segment.ts';
 import { SegmentLayout, type Piece } from './segment-layout.ts';
-import { SegmentTrimmer, commitFreedSpace, type CommitParts } from './segment-trimmer.ts';
+import { SegmentTrimmer } from './segment-trimmer.ts';
 import { ShardMover, type MoveStepCallback, type ShardMoverParts } from './shard-mover.ts';
 import type { ByteRange } from '../../../base/core/body.ts';
 

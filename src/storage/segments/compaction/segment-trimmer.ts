@@ -10,9 +10,7 @@
 //   T4. The bytes count as freed only on a file system that is known to free them.
 
 import type { ByteRange } from '../../../base/core/body.ts';
-import { messageOf } from '../../../base/core/errors.ts';
 import { PAGE_BYTES, type Files, type OpenFile } from '../../../base/platform/files.ts';
-import type { Logger } from '../../../base/platform/log.ts';
 import { FILE_HEADER_BYTES } from '../format/extent.ts';
 import { wholePages } from '../write/window-sink.ts';
 import { pieceOf, type Piece, type SegmentLayout } from './segment-layout.ts';
@@ -79,19 +77,6 @@ export class SegmentTrimmer {
       await file.close();
     }
   }
-}
-
-export interface CommitParts {
-  readonly files: Files;
-  readonly directory: string;
-  readonly logger: Logger;
-}
-
-/** Makes `statfs` show what was freed. After a failure, that only takes longer. */
-export async function commitFreedSpace({ files, directory, logger }: CommitParts): Promise<void> {
-  await files.syncFileSystem?.(directory).catch((error: unknown) => {
-    logger.warn('failed to sync the file system: freed space may appear late', { reason: messageOf(error) });
-  });
 }
 
 async function shorten(file: OpenFile, sizeBytes: number): Promise<void> {

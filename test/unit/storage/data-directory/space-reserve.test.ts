@@ -6,6 +6,7 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { SpaceReserve } from '../../../../src/storage/data-directory/space-reserve.ts';
 import { systemFiles } from '../../../../src/base/platform/files.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { FaultyFiles } from '../../../support/faulty-files.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 
 const MIB = 1024 * 1024;
@@ -16,7 +17,7 @@ let reserve: SpaceReserve;
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'space-reserve-'));
   disk = { totalBytes: 1024 * MIB, availableBytes: 1024 * MIB };
-  const files = { ...systemFiles, statfs: () => Promise.resolve({ ...disk }) };
+  const files = { ...systemFiles, statfs: () => Promise.resolve({ type: 0xef53, ...disk }) };
   const directories = [directory, join(directory, 'missing'), directory];
   reserve = new SpaceReserve({ files, clock: new TestClock(), logger: silentLogger, directories });
 });
@@ -84,4 +85,17 @@ test.each([
 
 test('the second step also comes if the released half stays free, because compaction may need more', async () => {
   expect(await sizesAt(500, 0, 12, 16)).toEqual([24, 12, 8, 8]);
+});
+
+test('on Btrfs, each MiB is an extent of its own, and a release is committed', async () => {
+  let commits = 0;
+  const files = Object.assign(new FaultyFiles(), {
+    space: Object.assign(disk, { type: 0x9123683e }),
+    syncFileSystem: async () => void (commits += 1),
+  });
+  const directories = [directory];
+  reserve = new SpaceReserve({ files, clock: new TestClock(), logger: silentLogger, directories });
+  expect(await sizesAt(500, 0)).toEqual([24, 12]);
+  expect(files.count('datasync')).toBeGreaterThanOrEqual(24);
+  expect(commits).toBe(1);
 });
