@@ -5,7 +5,6 @@ import { randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { objectOf, type BenchObject, type VerifyingClient } from './verifying-client.ts';
 
-const WRITERS = 4;
 const RETRY_MS = 1_000;
 const PROBE_INTERVAL_MS = 1_000;
 /** Small objects that the probe can delete on a full disk without making room. */
@@ -20,20 +19,22 @@ export class DataSet {
   /** The longest time from the first refusal of an upload until it succeeded or was given up. */
   refusedMsMax = 0;
   readonly #client: VerifyingClient;
+  readonly #writers: number;
   readonly #nextSize: () => number;
   readonly #objects: BenchObject[] = [];
   readonly #spares: BenchObject[] = [];
   #keys = 0;
 
-  constructor(client: VerifyingClient, nextSize: () => number) {
+  constructor(client: VerifyingClient, writers: number, nextSize: () => number) {
     this.#client = client;
+    this.#writers = writers;
     this.#nextSize = nextSize;
   }
 
   /** Adds objects. Returns false if one of them was refused for `patienceMs`. */
   growTo(bytes: number, patienceMs: number): Promise<boolean> {
     let plannedBytes = this.liveBytes;
-    return repeat(
+    return this.#repeat(
       () => plannedBytes < bytes,
       () => {
         const object = objectOf(String(this.#keys++), this.#nextSize());
@@ -45,7 +46,7 @@ export class DataSet {
 
   /** Deletes random objects. */
   async shrinkTo(bytes: number): Promise<void> {
-    await repeat(
+    await this.#repeat(
       () => this.liveBytes > bytes,
       async () => {
         const object = this.#take();
@@ -59,7 +60,7 @@ export class DataSet {
   overwrite(bytes: number, patienceMs: number, durationMs: number): Promise<boolean> {
     const beginMs = performance.now();
     let plannedBytes = 0;
-    return repeat(
+    return this.#repeat(
       () => plannedBytes < bytes,
       async () => {
         const old = this.#take();
@@ -125,14 +126,14 @@ export class DataSet {
     this.uploadedBytes += object.body.length;
     return true;
   }
-}
 
-/** Runs steps in all writers. Stops early, and returns false, once a step has returned false. */
-async function repeat(hasWork: () => boolean, step: () => Promise<boolean>): Promise<boolean> {
-  let isGood = true;
-  const writer = async (): Promise<void> => {
-    while (isGood && hasWork()) if (!(await step())) isGood = false;
-  };
-  await Promise.all(Array.from({ length: WRITERS }, writer));
-  return isGood;
+  /** Runs steps in all writers. Stops early, and returns false, once a step has returned false. */
+  async #repeat(hasWork: () => boolean, step: () => Promise<boolean>): Promise<boolean> {
+    let isGood = true;
+    const writer = async (): Promise<void> => {
+      while (isGood && hasWork()) if (!(await step())) isGood = false;
+    };
+    await Promise.all(Array.from({ length: this.#writers }, writer));
+    return isGood;
+  }
 }

@@ -36,6 +36,10 @@ export class VerifyingClient {
     return this.outcomes.except('GET', 'DELETE', 'PUT', 'PUT 507', 'PUT 503').length > 0;
   }
 
+  closeConnections(): void {
+    for (const { idle } of this.#nodes) for (const connection of idle.splice(0)) connection.close();
+  }
+
   async createBucket(): Promise<void> {
     const { status, errorText } = await this.#send('PUT', '');
     if (status !== 200) throw new Error(`the bucket was not created: ${status} ${errorText}`);
