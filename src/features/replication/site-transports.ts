@@ -2,8 +2,10 @@
 //
 //   1. A Predastore listens for QUIC on the UDP port with the number of its S3 port. That port is probed, so
 //      it needs no configuration.
-//   2. Without an answer HTTPS is used, and QUIC is probed again later. If HTTPS fails too, the link was
-//      down, and QUIC is probed at once.
+//   2. Without an answer HTTPS is used. A probe cannot tell a closed port from an outage, so it is repeated
+//      for as long as there are requests.
+//   3. Once QUIC answers, slow HTTPS requests are aborted, and the replicator repeats them. On a lossy link,
+//      one part can take minutes over TCP.
 
 import { readFile } from 'node:fs/promises';
 import { Agent as HttpAgent } from 'node:http';
@@ -12,7 +14,7 @@ import type { Duplex } from 'node:stream';
 import type { SiteConfig } from '../../contracts/config/config.ts';
 import { errorOf, messageOf } from '../../base/core/errors.ts';
 import { nativeCore, type NativeCore } from '../../base/native/addon.ts';
-import { settledWithin, type Clock } from '../../base/platform/clock.ts';
+import { settledWithin, type Clock, type Timer } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { supervise } from '../../base/platform/task.ts';
 import { trustedAuthorities } from '../../base/platform/trusted-authorities.ts';
@@ -23,7 +25,9 @@ const SOCKETS = { keepAlive: true, maxSockets: 16 };
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 /** Requests wait this long for the handshake, and then use HTTPS. */
 const HANDSHAKE_WAIT_MS = 2_000;
-const PROBE_INTERVAL_MS = 300_000;
+const PROBE_PAUSE_MS = 5_000;
+/** How long HTTPS requests may continue after QUIC has answered. */
+const HTTPS_GRACE_MS = 5_000;
 
 export interface SiteTransport {
   readonly name: 'quic' | 'https' | 'http';
@@ -41,7 +45,11 @@ export class SiteTransports {
   #quicClient: HttpQuicClient | undefined;
   #quic: SiteTransport | undefined;
   #probe: Promise<void> | undefined;
-  #nextProbeMs = -Infinity;
+  /** Present for a while after a failed probe. */
+  #pause: Timer | undefined;
+  /** Whether requests wait for a probe. After a failed one they do not, unless HTTPS has failed too. */
+  #expectsQuic = true;
+  #isClosed = false;
 
   constructor(site: SiteConfig, clock: Clock, logger: Logger) {
     this.#site = site;
@@ -56,10 +64,9 @@ export class SiteTransports {
 
   /** Returns the transport for the next request. */
   async choose(): Promise<SiteTransport> {
-    if (this.#quic === undefined && nativeCore !== null && this.#isProbeDue) {
-      this.#probe ??= this.#probeQuic(nativeCore).finally(() => (this.#probe = undefined));
+    if (this.#expectsQuic || this.#pause === undefined) this.#startProbe();
+    if (this.#expectsQuic && this.#probe !== undefined)
       await settledWithin(this.#clock, HANDSHAKE_WAIT_MS, this.#probe);
-    }
     if (this.#quic !== undefined) return this.#quic;
     if (this.#isCaStale) await this.#reloadCa();
     return this.#tcp;
@@ -68,22 +75,32 @@ export class SiteTransports {
   /** Reports that a request got no response. */
   reportFailure({ name }: SiteTransport): void {
     if (name === 'quic') return;
-    this.#nextProbeMs = -Infinity;
+    this.#expectsQuic = true;
     this.#isCaStale = true;
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#pause?.cancel();
     this.#tcp.agent.destroy();
     this.#quic?.agent.destroy();
     await this.#quicClient?.close();
   }
 
-  get #isProbeDue(): boolean {
-    return (
-      this.#endpoint.protocol === 'https:' &&
-      this.#site.quicPort !== 0 &&
-      this.#clock.monotonicMs() >= this.#nextProbeMs
-    );
+  #startProbe(): void {
+    if (nativeCore === null || this.#tcp.name === 'http' || this.#site.quicPort === 0) return;
+    if (this.#quic === undefined)
+      this.#probe ??= this.#probeQuic(nativeCore).finally(() => (this.#probe = undefined));
+  }
+
+  #pauseProbes(): void {
+    this.#pause?.cancel();
+    if (this.#isClosed) return;
+    this.#pause = this.#clock.after(PROBE_PAUSE_MS, () => {
+      this.#pause = undefined;
+      const hasRequests = Object.keys(this.#tcp.agent.sockets).length > 0;
+      if (hasRequests) this.#startProbe();
+    });
   }
 
   /** Never rejects. */
@@ -94,17 +111,21 @@ export class SiteTransports {
       const { lost } = await quicClient.connect(HANDSHAKE_TIMEOUT_MS);
       const transport = { name: 'quic', agent: new QuicAgent(quicClient) } as const;
       this.#quic = transport;
+      this.#expectsQuic = true;
+      const grace = this.#clock.after(HTTPS_GRACE_MS, () => this.#tcp.agent.destroy());
       const end = lost.then(() => {
+        grace.cancel();
         transport.agent.destroy();
         this.#quic = undefined;
         return quicClient.close();
       });
       supervise(end, this.#logger, 'the end of a connection to a site');
     } catch (error) {
-      this.#nextProbeMs = this.#clock.monotonicMs() + PROBE_INTERVAL_MS;
+      this.#expectsQuic = false;
       const { name: site } = this.#site;
       this.#logger.debug('a site does not answer over QUIC', { site, reason: messageOf(error) });
       await this.#quicClient?.close();
+      this.#pauseProbes();
     }
   }
 

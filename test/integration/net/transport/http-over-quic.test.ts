@@ -207,25 +207,28 @@ withCore('a host that was killed and is back tells at once that it knows no old 
   expect(await failed).toBe('ECONNRESET');
 });
 
+/** A site that listens for HTTPS only. */
+async function httpsSite(handler, clock) {
+  const server = createTlsServer(certificate, handler);
+  await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
+  const stop = () => new Promise((resolve) => server.close(resolve).closeAllConnections());
+  const { port } = server.address();
+  const caFile = join(folder, 'ca.pem');
+  await writeFile(caFile, authorities);
+  const keys = { accessKeyId: 'AKIA', secretAccessKey: 's', region: 'r' };
+  const config = { name: 'there', endpoint: `https://127.0.0.1:${port}`, caFile, ...keys };
+  const site = new RemoteSite(config, clock, silentLogger);
+  open.push(stop, () => site.close());
+  return { site, port, stop, ask: () => site.bucket('b').send({ method: 'GET', key: 'k' }) };
+}
+
 withCore(
   'a site is asked over QUIC where it answers, else over HTTPS; after a break QUIC is tried again',
   async () => {
-    const server = createTlsServer(certificate, digestOfBody);
-    const listen = (port) => new Promise((resolve) => server.listen(port, '127.0.0.1', resolve));
-    await listen(0);
-    const { port } = server.address();
-    const caFile = join(folder, 'ca.pem');
-    await writeFile(caFile, authorities);
-    const keys = { accessKeyId: 'AKIA', secretAccessKey: 's', region: 'r' };
-    const config = { name: 'there', endpoint: `https://127.0.0.1:${port}`, caFile, ...keys };
-    const site = new RemoteSite(config, systemClock, silentLogger);
-    open.push(() => site.close());
-    const ask = () => site.bucket('b').send({ method: 'GET', key: 'k' });
+    const { site, port, stop, ask } = await httpsSite(digestOfBody, systemClock);
     expect(await ask()).toMatchObject({ kind: 'done' });
     expect(site.transport).toBe('https');
-    const closed = new Promise((resolve) => server.close(resolve));
-    server.closeAllConnections();
-    await closed;
+    await stop();
     await host(digestOfBody, { port });
     await until(async () => {
       await ask().catch(() => undefined);
@@ -233,3 +236,37 @@ withCore(
     });
   },
 );
+
+/** A site whose probes fail at once until `mend` is called. Its clock stands still. */
+async function siteWithFailingQuic(handler) {
+  const clock = new TestClock();
+  const made = await httpsSite(handler, clock);
+  const quic = await host(digestOfBody, { port: made.port, shown: await certify(Buffer.alloc(32, 8)) });
+  return { ...made, clock, mend: () => quic.secure(certificate) };
+}
+
+withCore('a site returns to QUIC soon after a failed probe, although HTTPS never failed', async () => {
+  const { site, ask, clock, mend } = await siteWithFailingQuic(digestOfBody);
+  await ask();
+  mend();
+  await clock.advance(5_000);
+  // An idle site is not probed, and the request that starts the next probe does not wait for it.
+  expect(clock.pending).toBe(0);
+  await ask();
+  expect(site.transport).toBe('https');
+  await until(() => ask().then(() => site.transport === 'quic'));
+});
+
+withCore('a slow HTTPS request is aborted once QUIC answers, so that it can be repeated there', async () => {
+  let hasArrived = false;
+  const { site, ask, clock, mend } = await siteWithFailingQuic(() => (hasArrived = true));
+  let failure;
+  ask().catch((error) => (failure = error));
+  await until(() => Promise.resolve(hasArrived));
+  mend();
+  await until(() => clock.advance(500).then(() => failure !== undefined));
+  expect(failure.code).toBe('peer-unreachable');
+  expect(failure.cause.code).toBe('ECONNRESET');
+  await ask();
+  expect(site.transport).toBe('quic');
+});
