@@ -28,7 +28,6 @@ const LIMITS: QuicLimits = {
   // The window until a request body has been read from the connection, or while too many have the full one.
   firstWindowBytes: MIB / 16,
   socketBufferBytes: 4 * MIB,
-  isLossy: true,
 };
 /** The limit on a server's streams and connections. One site uses about 20. */
 const OPEN_MAX = 4_000;

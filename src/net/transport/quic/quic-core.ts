@@ -80,10 +80,10 @@ export async function resolveHost(host: string): Promise<string> {
 /** Encodes the limits for the core. */
 export function numbersOf(limits: QuicLimits): Buffer {
   const { idleTimeoutMs, keepAliveMs, streams, streamWindowBytes, connectionWindowBytes } = limits;
-  const { socketBufferBytes, firstWindowBytes = connectionWindowBytes, isLossy = false } = limits;
+  const { socketBufferBytes, firstWindowBytes = connectionWindowBytes } = limits;
   const windows = [streamWindowBytes, connectionWindowBytes, socketBufferBytes, firstWindowBytes];
   const { connections = 0xffff_ffff } = limits;
-  const values = [idleTimeoutMs, keepAliveMs, streams, ...windows, Number(isLossy), connections];
+  const values = [idleTimeoutMs, keepAliveMs, streams, ...windows, connections];
   const numbers = Buffer.alloc(4 * values.length);
   for (const [at, value] of values.entries()) numbers.writeUInt32BE(value, 4 * at);
   return numbers;

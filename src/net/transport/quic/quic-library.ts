@@ -52,7 +52,5 @@ export interface QuicLimits {
    * window.
    */
   readonly firstWindowBytes?: number;
-  /** For WAN links: congestion control backs off only on heavy loss, and ignores queueing delay. */
-  readonly isLossy?: boolean;
   readonly socketBufferBytes: number;
 }

@@ -32,17 +32,13 @@ const BUSY_TIME: Duration = Duration::from_millis(2);
 const ROUTE_TIME: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
-pub struct Congestion {
-    /// Queues do not count: nobody waits for an answer on this line.
-    pub is_lossy: bool,
-}
+pub struct Congestion;
 
 impl ControllerFactory for Congestion {
     fn build(self: Arc<Self>, now: Instant, mtu: u16) -> Box<dyn Controller> {
         let cubic = Cubic::new(Arc::new(CubicConfig::default()), now, mtu);
         Box::new(Window {
             cubic,
-            is_lossy: self.is_lossy,
             ceiling: CEILING_MIN,
             since: now,
             empty_line: Shortest::new(now),
@@ -56,7 +52,6 @@ impl ControllerFactory for Congestion {
 #[derive(Debug, Clone)]
 struct Window {
     cubic: Cubic,
-    is_lossy: bool,
     ceiling: u64,
     empty_line: Shortest,
     of_late: Shortest,
@@ -130,7 +125,7 @@ impl Controller for Window {
         let are_many = self.lost * TOLERATED > (self.arrived + self.lost).max(SAMPLE_BYTES);
         // Without lost bytes a router has said so (ECN).
         let is_queued = lost_bytes == 0 || self.meets_queue();
-        if is_persistent || are_many || (is_queued && !self.is_lossy) {
+        if is_persistent || are_many || is_queued {
             self.cubic.on_congestion_event(now, sent, is_persistent, lost_bytes);
             self.begin_sample(now);
         }

@@ -53,12 +53,12 @@ pub fn quic_open(
     Whole(role_number): Whole,
     alpn: String,
 ) -> Result<External<QuicEndpoint>> {
-    let numbers: [u8; 36] = numbers[..].try_into().map_err(|_| "nine numbers are expected")?;
+    let numbers: [u8; 32] = numbers[..].try_into().map_err(|_| "eight numbers are expected")?;
     let address = SocketAddr::new(ip.parse()?, port);
     let number = |at: usize| u32::from_be_bytes(numbers[4 * at..4 * at + 4].try_into().expect("4 bytes"));
     let (idle, keep_alive) = (number(0), number(1));
     let (streams, stream_window, window) = (number(2), number(3), number(4));
-    let (first_window, is_lossy) = (number(6), number(7) == 1);
+    let first_window = number(6);
     // Anybody may dial a host, and what visitors bring are bodies.
     let is_member = role_number < 2;
     let Role { client, server, mut config } = role(role_number, certificate.to_vec(), key.to_vec(), &alpn)?;
@@ -74,7 +74,7 @@ pub fn quic_open(
         first_window: first_window.into(),
         window: VarInt::from_u32(window),
         streams,
-        connections: number(8) as usize,
+        connections: number(7) as usize,
         transport: Box::new(move || {
             let mut config = TransportConfig::default();
             let mut acks = AckFrequencyConfig::default();
@@ -89,7 +89,7 @@ pub fn quic_open(
                 .receive_window(VarInt::from_u32(first_window))
                 .datagram_receive_buffer_size(is_member.then_some(lookups::QUEUE_BYTES))
                 .datagram_send_buffer_size(lookups::QUEUE_BYTES)
-                .congestion_controller_factory(Arc::new(congestion::Congestion { is_lossy }));
+                .congestion_controller_factory(Arc::new(congestion::Congestion));
             config
         }),
     };
