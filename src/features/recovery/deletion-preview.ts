@@ -4,7 +4,7 @@
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { SnapshotBucket } from '../../contracts/snapshots.ts';
 import { sourceIn } from '../../objects/buckets/snapshot-buckets.ts';
-import { calendarOf } from '../../objects/expiry.ts';
+import { calendarOf, rulesOf } from '../../objects/expiry.ts';
 import { BucketWalk, type WalkParts } from '../../objects/maintenance/lifecycle-bucket.ts';
 import { lockVerdict } from '../../objects/object-lock.ts';
 import { versionName } from '../../objects/object-store.ts';
@@ -24,7 +24,7 @@ interface Parts extends Pick<FeatureContext, 'config' | 'metadata' | 'objects' |
 export async function previewDeletions(parts: Parts): Promise<readonly Finding[]> {
   const [rules, buckets, keys] = [new NameList(), new NameList(), new NameList()];
   for (const { record: bucket } of await parts.metadata.buckets.list()) {
-    const enabled = bucket.settings?.lifecycle?.Rules.filter(({ Status }) => Status === 'Enabled') ?? [];
+    const enabled = rulesOf(bucket).filter(({ Status }) => Status === 'Enabled');
     if (enabled.length === 0) continue;
     rules.add(`${bucket.name}: ${enabled.map(({ ID }) => ID).join(', ')}`);
     const { count, names } = await expiredIn(parts, bucket);

@@ -6,6 +6,8 @@
 import { assert, present } from '../../base/core/assert.ts';
 import { whenResolved } from '../../base/core/maybe-promise.ts';
 import { invalidConfig, PredastoreError } from '../../base/core/errors.ts';
+import { VERSION_5 } from '../../contracts/cluster-version.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
 import {
   BUCKET_SETTINGS_BYTES_MAX,
   BUCKETS_PER_ACCOUNT_MAX,
@@ -65,6 +67,8 @@ async function createBucket(
   if (!kind.declared && (await ownedBy(context, request.account)).length >= BUCKETS_PER_ACCOUNT_MAX) {
     return { kind: 'too-many' };
   }
+  if (request.settings?.abortsUploads !== undefined && members.clusterVersion < VERSION_5)
+    throw new S3Error('ValidationError', 'AbortAbandonedUploads needs "predastore upgrade finalize" first');
   const abortsUploads = members.cluster?.record.abortsUploads === true;
   const settings = abortsUploads ? { ...request.settings, abortsUploads } : request.settings;
   const record: BucketRecord = {
