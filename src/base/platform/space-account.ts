@@ -54,10 +54,13 @@ const LOOK_INTERVAL_MS = 1000;
 /** … or for this many bytes, whichever ends first. */
 const LOOK_INTERVAL_BYTES = 64 * MIB;
 const METADATA_ROOM_BYTES_MAX = 4096 * MIB;
-/** The metadata's room, and three times as much for its backups, mirrors and copies. */
-const FULL_BYTES_MAX = 4 * METADATA_ROOM_BYTES_MAX;
+/**
+ * Limits the default full watermark. `min` is the metadata's room, and three times as much for its backups,
+ * mirrors and copies. Larger disks hold more objects, and `max` fits the backups of 100 million.
+ */
+const FULL_LIMIT = { fraction: 0.01, min: 4 * METADATA_ROOM_BYTES_MAX, max: 32 * METADATA_ROOM_BYTES_MAX };
 /** Leaves compaction and the operator time to make room. */
-const NEAR_FULL_BYTES_MAX = 16 * FULL_BYTES_MAX;
+const NEAR_FULL_BYTES_MAX = 16 * FULL_LIMIT.min;
 
 /** The fractions that are in force on a file system of this size. */
 export function watermarksOn(
@@ -65,8 +68,9 @@ export function watermarksOn(
   watermarks: Watermarks,
 ): Pick<Watermarks, 'nearFull' | 'full'> {
   const { isFullLimited = false, isNearFullLimited = false } = watermarks;
-  const full = Math.min(watermarks.full, isFullLimited ? FULL_BYTES_MAX / totalBytes : 1);
-  // The warning also comes well before a full watermark that the operator has set.
+  const fullBytesMax = Math.min(FULL_LIMIT.max, Math.max(FULL_LIMIT.min, totalBytes * FULL_LIMIT.fraction));
+  const full = Math.min(watermarks.full, isFullLimited ? fullBytesMax / totalBytes : 1);
+  // The warning also comes well before a high full watermark.
   const nearFullMax = isNearFullLimited ? Math.max(NEAR_FULL_BYTES_MAX / totalBytes, 3 * full) : 1;
   return { nearFull: Math.min(watermarks.nearFull, nearFullMax), full };
 }

@@ -56,7 +56,7 @@ export const MAINTENANCE = {
         { ...FRACTION, default: 0.15, as: 'nearFull' },
       ),
       full_fraction: number(
-        'Below this, writes fail with 507. The default is at most 16 GiB. A node keeps at least 5 % or 512 MiB free, whichever is less.',
+        'Below this, writes fail with 507. The default is at most 16 GiB, or 1 % up to 128 GiB if that is more. A node keeps at least 5 % or 512 MiB free, whichever is less.',
         { ...FRACTION, default: 0.05, as: 'full' },
       ),
     },
