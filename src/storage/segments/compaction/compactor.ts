@@ -295,12 +295,13 @@ export class Compactor {
   async #copy(segment: Segment, report: Writable<CompactionReport>): Promise<void> {
     const { reclaimer, logger } = this.#parts;
     const { number, extentBytes } = segment;
+    const shardsBefore = segment.totals.liveShards;
     const outcome = await reclaimer.copy(segment, {
       afterStep: (step) => this.#afterStep(step, report),
       isWanted: () => isWorthCopying(segment, this.#usefulNeed()),
     });
     const shards = segment.totals.liveShards;
-    segment.untrimmableBytes = 0;
+    if (outcome.kind !== 'no-room' || shards < shardsBefore) segment.untrimmableBytes = 0;
     if (shards === 0) {
       report.segments += 1;
       logger.info('compacted a segment', { segment: number, extentBytes });
