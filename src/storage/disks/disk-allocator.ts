@@ -159,8 +159,8 @@ export class DiskAllocator {
   #deadBytesOf(disk: Disk): number {
     const known = this.#dead.get(disk);
     if (known !== undefined && (known.usesLeft -= 1) > 0) return known.bytes;
-    const { totals } = disk;
-    const bytes = freeableBytes({ totals });
+    const { totals, space } = disk;
+    const bytes = freeableBytes({ totals, space });
     this.#dead.set(disk, { bytes, usesLeft: (totals?.segments ?? 0) / SEGMENTS_PER_CHOICE });
     return bytes;
   }

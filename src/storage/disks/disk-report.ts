@@ -79,7 +79,7 @@ function countsOf(disks: readonly Disk[]): Counts {
 }
 
 function roomOf(disks: readonly Disk[], counts: Counts): number {
-  const deadBytesOf = (disk: Disk): number => freeableBytes({ totals: counts.get(disk) });
+  const deadBytesOf = (disk: Disk): number => freeableBytes({ totals: counts.get(disk), space: disk.space });
   return Math.floor(roomBytes(disks, deadBytesOf));
 }
 

@@ -49,8 +49,11 @@ export function freeBytes(disks: readonly Disk[]): number {
 }
 
 /** The dead bytes that compaction can free. It reads the totals of every segment. */
-export function freeableBytes({ totals }: Pick<Disk, 'totals'>): number {
-  return totals === undefined ? 0 : totals.deadBytes - totals.stuckBytes;
+export function freeableBytes({ totals, space }: Pick<Disk, 'space' | 'totals'>): number {
+  if (totals === undefined) return 0;
+  // Holes that the store does not trust count as dead, even if the file system has freed them.
+  const otherBytes = Math.max(0, space.totalBytes - space.availableBytes - totals.liveBytes);
+  return Math.min(otherBytes, totals.deadBytes - totals.stuckBytes);
 }
 
 /**

@@ -56,6 +56,7 @@ const HUNG_TICKS = 30;
 const WRITE_PROBE_TICKS = 15;
 /** A refused write is reported until the next probe has had time to repeat it. */
 const REFUSAL_TICKS = WRITE_PROBE_TICKS + 3;
+const SEGMENT_FILE = /\.(seg|idx)$/;
 /** How long a tick waits for the thread pool. */
 const POOL_WAIT_TICKS = 5;
 /** A disk that returned errors is not retried for this long, so that its state does not flap. */
@@ -124,7 +125,8 @@ export class Disk {
   #closing: Promise<void> = Promise.resolve();
   #checking: Promise<void> | undefined;
   #account: SpaceAccount | undefined;
-  #refusal: { readonly text: string; readonly untilTick: number } | undefined;
+  /** With `shards`, it also lasts until the disk has more than that many, because no probe repeats it. */
+  #refusal: { readonly text: string; readonly untilTick: number; shards: number | undefined } | undefined;
   #isNew = false;
   #tick = 0;
   #nextWriteProbeTick = 0;
@@ -171,8 +173,8 @@ export class Disk {
 
   /** Why a recent write was refused although the disk is ok and not full. Writes are still attempted. */
   get refusal(): string | undefined {
-    const { text, untilTick = 0 } = this.#refusal ?? {};
-    return this.#tick < untilTick && this.#shouldTakeWrites ? text : undefined;
+    const { text, untilTick = 0, shards } = this.#refusal ?? {};
+    return (this.#tick < untilTick || shards !== undefined) && this.#shouldTakeWrites ? text : undefined;
   }
 
   /** Undefined unless the disk can be read. */
@@ -423,6 +425,9 @@ export class Disk {
     if (isThorough) await this.#probeWrites();
     // A refusal that a full or read-only disk explains must not appear when that state ends.
     if (!this.#shouldTakeWrites) this.#refusal = undefined;
+    if (this.#refusal?.shards === undefined) return;
+    const shards = this.totals?.shards ?? 0;
+    this.#refusal.shards = shards > this.#refusal.shards ? undefined : shards;
   }
 
   get #shouldTakeWrites(): boolean {
@@ -454,9 +459,16 @@ export class Disk {
     return outcome;
   }
 
+  #noteRefusal(error: unknown, path: string): void {
+    const text = refusalOf(error);
+    if (text === undefined) return;
+    const needsShard = SEGMENT_FILE.test(path) && systemCodeOf(error) !== 'ENOSPC';
+    const shards = needsShard ? this.totals?.shards : this.#refusal?.shards;
+    this.#refusal = { text, untilTick: this.#tick + REFUSAL_TICKS, shards };
+  }
+
   #noteError(error: unknown, path: string, isRead: boolean): void {
-    const text = isRead || !this.#shouldTakeWrites ? undefined : refusalOf(error);
-    if (text !== undefined) this.#refusal = { text, untilTick: this.#tick + REFUSAL_TICKS };
+    if (!isRead && this.#shouldTakeWrites) this.#noteRefusal(error, path);
     // The store removes files that may not exist, and handles a full disk itself.
     if (['ENOENT', 'ENOSPC', 'EDQUOT'].includes(systemCodeOf(error) ?? '')) return;
     if (this.#condition !== 'ok' && !(this.#condition === 'read-only' && isRead)) return;
