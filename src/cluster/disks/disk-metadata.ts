@@ -1,9 +1,9 @@
 // Maintains what the disks of a node carry besides shards: their descriptions (history/) and the
 // mirrors of the metadata (mirror/).
 
-import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import { pathExists } from '../../base/platform/if-exists.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
@@ -59,7 +59,7 @@ export async function startDiskMetadata(plan: DiskMetadataPlan, runtime: Runtime
   const cipher = new DiskCipher(plan.clusterKey);
   const shared = { disks: () => node.all, cipher, clock, logger };
   const nodeKey = encryptNodeKey(await readFile(directory.nodeKeyFile), cipher, random);
-  const usesIamKey = existsSync(directory.iamKeyMarker);
+  const usesIamKey = pathExists(directory.iamKeyMarker);
   const histories = new DiskHistories({
     ...{ ...shared, metadata, signal: stopping.signal },
     positions: await NotedPositions.open(directory.metadata, logger),

@@ -6,10 +6,10 @@
 //   3. The record keeps `carriedFrom`, because one without it never replaces one with it (cluster-layout.ts).
 //   4. Only a finalized cluster gets such a record, because 4a6b62f would set the only metadata aside.
 
-import { existsSync } from 'node:fs';
 import { readdir, rename, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { withoutUndefined } from '../../contracts/config/schema.ts';
+import { pathExists } from '../../base/platform/if-exists.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import { invalidConfig } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
@@ -30,7 +30,7 @@ import { nextChangeTime } from '../layout/machines.ts';
 export function canCancelForming(record: ClusterRecord, id: NodeId, directory: DataDirectory): boolean {
   const { change, carriedFrom } = memberStateOf(record);
   if (change?.forming !== true || carriedFrom?.node !== id) return false;
-  return existsSync(directory.restoreMarker) || isSingleServerStore(natsStoreOf(directory.nats));
+  return pathExists(directory.restoreMarker) || isSingleServerStore(natsStoreOf(directory.nats));
 }
 
 /** The node and its NATS server must be stopped. Returns the nodes that do not become members. */
@@ -81,7 +81,7 @@ async function putSingleStoreBack({ nats }: DataDirectory, clock: Clock): Promis
       `the step to three metadata members cannot be cancelled, because ${store}.aside-* is gone. Start one of the new members.`,
     );
   }
-  if (existsSync(store)) await moveAside(store, clock);
+  if (pathExists(store)) await moveAside(store, clock);
   await rename(single, store);
   await systemFiles.syncDirectory(nats);
 }

@@ -8,10 +8,11 @@
 //   1. A snapshot counts only once its head file exists.
 //   2. The metadata does not move until every stream has. A failure is thrown, and the step is repeated.
 
-import { createReadStream, existsSync } from 'node:fs';
+import { createReadStream } from 'node:fs';
 import { open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { BusConnection } from '../../net/bus/connection.ts';
+import { pathExists } from '../../base/platform/if-exists.ts';
 import { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import { restoreStreamSnapshot, takeStreamSnapshot } from '../../net/bus/jetstream/stream-snapshot.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -78,7 +79,7 @@ export async function restoreCarriedStreams(
     await rm(`${path}.json`);
   };
   const restore = async (stream: string): Promise<Error | undefined> => {
-    if (!existsSync(join(snapshotsIn(directory), `${stream}.json`))) return undefined;
+    if (!pathExists(join(snapshotsIn(directory), `${stream}.json`))) return undefined;
     try {
       const replicas = (await admin.state(METADATA_STREAM))?.replicas.configured ?? REPLICAS_MIN;
       await restoreWith(stream, replicas).catch((error: unknown) => {

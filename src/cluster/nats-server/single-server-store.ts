@@ -5,11 +5,11 @@
 // record. Then the node marks itself for a restore (metadata/recovery/stream-succession.ts) and moves the old
 // store aside. An interrupted start repeats these steps. carried-streams.ts takes care of the other streams.
 
-import { existsSync } from 'node:fs';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { natsNodes, natsEncrypted, type Config, type NatsNode } from '../../contracts/config/config.ts';
+import { pathExists } from '../../base/platform/if-exists.ts';
 import { assert } from '../../base/core/assert.ts';
 import { invalidConfig, PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';
@@ -45,12 +45,12 @@ export interface CarryOverPlan extends Pick<NatsConfInput, 'node' | 'directory' 
 
 /** A server that is removed from its cluster deletes its Raft groups, but not their directory. */
 export function isClusteredStore(store: string): boolean {
-  return existsSync(join(store, 'jetstream', '$SYS', '_js_'));
+  return pathExists(join(store, 'jetstream', '$SYS', '_js_'));
 }
 
 /** Whether it holds the metadata of a server that ran alone. */
 export function isSingleServerStore(store: string): boolean {
-  return existsSync(join(store, 'jetstream', '$G', 'streams', METADATA_STREAM)) && !isClusteredStore(store);
+  return pathExists(join(store, 'jetstream', '$G', 'streams', METADATA_STREAM)) && !isClusteredStore(store);
 }
 
 /** Does nothing unless the configuration has several servers and the store was written by a single one. */

@@ -1,8 +1,8 @@
 // Moves the store of a stopped NATS server aside, so that the metadata stream can be restored in its place.
 
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import { pathExists } from '../../base/platform/if-exists.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
@@ -42,14 +42,14 @@ export async function untilMembersDiscard(
 }
 
 export function holdsStream({ nats }: DataDirectory): boolean {
-  return existsSync(join(natsStoreOf(nats), 'jetstream', '$G', 'streams', METADATA_STREAM));
+  return pathExists(join(natsStoreOf(nats), 'jetstream', '$G', 'streams', METADATA_STREAM));
 }
 
 export async function discardStream(
   { nats }: DataDirectory,
   runtime: Pick<Runtime, 'clock' | 'logger'>,
 ): Promise<void> {
-  if (!existsSync(nats)) return;
+  if (!pathExists(nats)) return;
   await stopLeftoverServer(nats, runtime);
   runtime.logger.info('moved the NATS store aside', { aside: await moveAside(nats, runtime.clock) });
 }

@@ -4,9 +4,9 @@
 // its peers and does what recovery-rules.ts decides, until it may open the stream or is the one to restore
 // it. Before a restore it completes its view from the shards of all nodes (complete-view.ts).
 
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { natsNodes, storageNodes, type Config } from '../../contracts/config/config.ts';
+import { pathExists } from '../../base/platform/if-exists.ts';
 import { predecessorOf } from '../../metadata/recovery/stream-lineage.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.ts';
@@ -176,7 +176,7 @@ class Recovery {
     if (scan.isExport && readable.length === disks.length && (await this.#hasSentPartialExport())) return [];
     // A rebuild uses no mirror. One that is ahead may be the only exact metadata, and needs the hold.
     const isRebuilt = scan.stream === UNKNOWN_STREAM;
-    return readable.flatMap(({ id, path }) => (isRebuilt && existsSync(join(path, MIRROR_FILE)) ? [] : id));
+    return readable.flatMap(({ id, path }) => (isRebuilt && pathExists(join(path, MIRROR_FILE)) ? [] : id));
   }
 
   async #hasSentPartialExport(): Promise<boolean> {
@@ -241,7 +241,7 @@ class Recovery {
         diskStates: await diskStatesOf([{ id: this.#plan.self, directory }]),
         syncMs: await syncMsIn(directory.view, { files: systemFiles, clock: this.#runtime.clock }),
         holdsShards: await mayHoldShards(directory),
-        hasRecords: existsSync(recoveryFile(directory, 'records')),
+        hasRecords: pathExists(recoveryFile(directory, 'records')),
         isDamaged: view.position.applied > 0 && (isDamaged || view.damage !== undefined),
         isFenced: view.fence !== '',
         isRestored: view.damage === undefined && view.recordAt(SUCCESSION_SUBJECT) !== undefined,

@@ -1,9 +1,9 @@
 // Plans the small files of a data directory: the place of the metadata, the layout and the node's key.
 
-import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { RemovedNodeError, replaces } from '../layout/cluster-layout.ts';
+import { pathExists } from '../../base/platform/if-exists.ts';
 import { layoutCopyFile, readLayoutCopy, writeLayoutCopy } from '../layout/layout-copy.ts';
 import { machineOf } from '../layout/machines.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
@@ -41,7 +41,7 @@ export function reviewMetadataPlace(review: Review, description: DiskDescription
   const label = readMetadataLabel(path);
   if (label !== undefined && label.node !== node)
     throw refusal(`${path} holds the metadata of node ${label.node}`, 'Mount the right disk');
-  if (!existsSync(dirname(path)))
+  if (!pathExists(dirname(path)))
     throw refusal(
       `${dirname(path)}, the place of the metadata, does not exist`,
       'Mount its disk, or create the directory on a new one',
@@ -63,7 +63,7 @@ export function reviewMetadataPlace(review: Review, description: DiskDescription
 /** Where the metadata belongs; undefined if the data directory leads to it. */
 function missingPlace({ directory, settings }: Review, described: string | undefined): string | undefined {
   const pointer = readPointer(directory.path);
-  const isInPlace = pointer ? readMetadataLabel(pointer.path)?.id === pointer.id : existsSync(directory.view);
+  const isInPlace = pointer ? readMetadataLabel(pointer.path)?.id === pointer.id : pathExists(directory.view);
   const named = settings.metadataPath && join(resolve(settings.metadataPath), `node-${settings.node.id}`);
   return isInPlace ? undefined : (named ?? pointer?.path ?? described);
 }
@@ -142,7 +142,7 @@ export function planLayout(
         ? 'write a layout of this machine alone, which that of any other node replaces'
         : `write the layout of ${layout.changed} with node ${layout.machines.map(({ id }) => id).join(', ')}`,
     run: async () => {
-      if (existsSync(layoutCopyFile(directory))) await moveAside(layoutCopyFile(directory), runtime.clock);
+      if (pathExists(layoutCopyFile(directory))) await moveAside(layoutCopyFile(directory), runtime.clock);
       await writeLayoutCopy(directory, layout);
     },
   });
@@ -152,7 +152,7 @@ export function planNodeKey(
   { directory, keys, steps, found }: Review,
   descriptions: readonly DiskDescription[],
 ): void {
-  if (existsSync(directory.nodeKeyFile)) return;
+  if (pathExists(directory.nodeKeyFile)) return;
   const description = descriptions.find(({ cluster }) => cluster === clusterFingerprint(keys.clusterKey));
   if (description === undefined) {
     found.push('no node key: the node makes a new one, and the cluster accepts it');

@@ -3,10 +3,10 @@
 // Invariant: a usable view is moved aside only on the operator's word, for a mirror that goes further, or
 // while another node serves.
 
-import { existsSync } from 'node:fs';
 import { copyFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
+import { pathExists } from '../../base/platform/if-exists.ts';
 import { latestFirst } from '../../metadata/recovery/history-order.ts';
 import { viewOriginOf } from '../../metadata/recovery/stream-succession.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
@@ -84,7 +84,7 @@ function corruptRecordsText(hasMirror: boolean): string {
 }
 
 async function ownView({ directory, options, checks, found }: Review): Promise<FoundView | undefined> {
-  if (!existsSync(directory.view)) return undefined;
+  if (!pathExists(directory.view)) return undefined;
   if (options.rebuilds || options.replacesView)
     return { stream: '', applied: 0, fence: '', unusable: 'it is given up' };
   const view = await checks.view(directory.view);
@@ -189,7 +189,7 @@ function planMirror(review: Review, mirror: FoundMirror): void {
     await rm(made, { recursive: true, force: true });
     const place = { directory: made, clock: runtime.clock, logger: runtime.logger };
     await restoreMirror({ ...place, diskPath: mirror.path, clusterKey: keys.clusterKey });
-    if (existsSync(directory.view)) await moveAside(directory.view, runtime.clock);
+    if (pathExists(directory.view)) await moveAside(directory.view, runtime.clock);
     await rename(made, directory.view);
     await systemFiles.syncDirectory(directory.metadata);
   };

@@ -5,10 +5,10 @@
 // `applies`, it installs that view on the node that will restore the stream. Nodes on other machines
 // contribute exported files (record-file.ts).
 
-import { existsSync } from 'node:fs';
 import { readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
+import { pathExists } from '../../base/platform/if-exists.ts';
 import { latestFirst, type HistoryState } from '../../metadata/recovery/history-order.ts';
 import { errorCodeOf, invalidConfig, isPredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
@@ -186,7 +186,7 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
     await view.close();
     if (plan.applies) {
       // It may hold a damaged view, or one of a later version, with records that exist nowhere else.
-      if (existsSync(directory.view)) await moveAside(directory.view, systemClock);
+      if (pathExists(directory.view)) await moveAside(directory.view, systemClock);
       await systemFiles.syncDirectory(made);
       await rename(made, directory.view);
       await systemFiles.syncDirectory(directory.metadata);
@@ -220,7 +220,7 @@ function streamNameOf({ copy, stream }: RebuildSources): string {
 /** Only the nodes of a finalized cluster describe their disks. */
 async function hasDescription(nodes: readonly StoppedNode[]): Promise<boolean> {
   const disks = (await Promise.all(nodes.map(disksOf))).flat();
-  return disks.some(({ path, problem }) => problem === undefined && existsSync(join(path, DESCRIPTION_FILE)));
+  return disks.some(({ path, problem }) => problem === undefined && pathExists(join(path, DESCRIPTION_FILE)));
 }
 
 /** Chooses the newest intact backup among those of the local nodes and those that the operator supplied. */
@@ -298,7 +298,7 @@ export async function gather(
 
 async function recordFilesOf({ directory }: StoppedNode): Promise<readonly string[]> {
   const brought = join(directory.path, 'rebuild');
-  const names = existsSync(brought) ? await readdir(brought) : [];
+  const names = pathExists(brought) ? await readdir(brought) : [];
   return names
     .filter((name) => name.endsWith(RECORD_FILE_END))
     .sort()
@@ -307,7 +307,7 @@ async function recordFilesOf({ directory }: StoppedNode): Promise<readonly strin
 
 /** Refuses to replace a usable view, which records copies, completions and deletions that shards do not. */
 async function refuseKnownView({ id, directory }: StoppedNode): Promise<void> {
-  if (!existsSync(directory.view)) return;
+  if (!pathExists(directory.view)) return;
   const logger = createLogger('warn', { node: id });
   const view = await View.open({ directory: directory.view, clock: systemClock, logger });
   const { stream, position } = view;

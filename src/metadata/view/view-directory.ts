@@ -4,10 +4,10 @@
 // A view may be the only copy of its records. A file is therefore removed only after a verified or newer view
 // has taken its place, and every step can be interrupted.
 
-import { existsSync } from 'node:fs';
 import { link, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { makeDirectory } from '../../base/platform/atomic-file.ts';
+import { pathExists } from '../../base/platform/if-exists.ts';
 import type { TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
 import { messageOf, wrapError } from '../../base/core/errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -96,7 +96,7 @@ export async function keepReplaced({ directory, logger }: ViewDirectoryOptions):
 /** Undefined if there is no file, or if it was damaged and has been moved aside. */
 async function openCurrent(place: ViewDirectoryOptions): Promise<ViewStore | undefined> {
   const path = join(place.directory, VIEW_FILE);
-  if (!existsSync(path)) return undefined;
+  if (!pathExists(path)) return undefined;
   try {
     if (!(await canBeOpened(path))) throw new ViewCorruptionError('The file');
     return await ViewStore.open(path);

@@ -1,10 +1,11 @@
 // Creates and loads the node's identity: an ed25519 key in a PKCS#8 PEM file that only its owner can read.
 
 import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
-import { constants, existsSync } from 'node:fs';
+import { constants } from 'node:fs';
 import { link, open, rm, type FileHandle } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { assert } from '../../base/core/assert.ts';
+import { pathExists } from '../../base/platform/if-exists.ts';
 import { isPredastoreError, messageOf, PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
 import { createFile, PRIVATE_MODE } from '../../base/platform/atomic-file.ts';
 import { systemFiles } from '../../base/platform/files.ts';
@@ -87,7 +88,7 @@ export async function createNodeKey(path: string): Promise<NodeKey> {
 /** Loads the key at `path`, and creates it first if it does not exist. */
 export async function loadOrCreateNodeKey(path: string): Promise<NodeKey> {
   // Creating begins with a write, which would keep a node with a full disk from starting.
-  if (existsSync(path)) return loadNodeKey(path);
+  if (pathExists(path)) return loadNodeKey(path);
   try {
     return await createNodeKey(path);
   } catch (error) {

@@ -1,6 +1,5 @@
 // Opens this node's metadata plane, and starts the task that maintains the replicas of the streams.
 
-import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import type { Bus } from '../../net/bus/connection.ts';
 import { natsServerName } from '../../cluster/nats-server/nats-conf.ts';
@@ -15,7 +14,7 @@ import type { Peer } from '../../metadata/open-streams.ts';
 import type { RollbackPlan } from '../../metadata/recovery/rollback-check.ts';
 import type { ViewTransport } from '../../metadata/recovery/view-transfer.ts';
 import { systemFiles } from '../../base/platform/files.ts';
-import { ifExists } from '../../base/platform/if-exists.ts';
+import { ifExists, pathExists } from '../../base/platform/if-exists.ts';
 import { CARRIED_OVER } from '../../cluster/nats-server/single-server-store.ts';
 import type { FinishedRecovery } from '../../cluster/node-recovery/finish-recovery.ts';
 import type { MaintenanceState } from '../../objects/maintenance/maintenance-state.ts';
@@ -67,7 +66,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
   const plane = await openMetadata({
     viewReserveBytes: VIEW_RESERVE_BYTES,
     get restores() {
-      return (restores = existsSync(restoreMarker));
+      return (restores = pathExists(restoreMarker));
     },
     recordKinds: FEATURE_RECORDS,
     ...(await recoveryOptionsOf(plan)),
@@ -104,7 +103,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     serverDisk: () => systemFiles.statfs(natsServer),
     members: () => ({
       servers: natsServers(config),
-      hasOwn: existsSync(natsServer) && natsNodes(config).some(({ id }) => id === self),
+      hasOwn: pathExists(natsServer) && natsNodes(config).some(({ id }) => id === self),
     }),
     probesCommits: true,
     ownServer: () => ownServerOf(config, self),

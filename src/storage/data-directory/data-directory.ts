@@ -4,13 +4,13 @@
 //   1. Only one process uses a data directory. A second one is rejected while the first is running.
 //   2. The directory is created with mode 0700, and one that belongs to another user is rejected.
 
-import { existsSync, readdirSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { lstat, readFile, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { makeDirectory } from '../../base/platform/atomic-file.ts';
 import { invalidConfig, messageOf, systemCodeOf, undefinedOn } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { ifExists } from '../../base/platform/if-exists.ts';
+import { ifExists, pathExists } from '../../base/platform/if-exists.ts';
 import { readPointer, requireMetadataMounted } from './metadata-location.ts';
 import { runningProcess, writeRecord, type ProcessRecord } from './process-record.ts';
 import { PassingCondition } from '../../base/core/passing-condition.ts';
@@ -53,7 +53,7 @@ export function dataDirectoryOf(basePath: string, id: NodeId) {
 
 /** Whether a node has run here before. */
 export function isUsed({ nats, segments, view, nodeKeyFile }: DataDirectory): boolean {
-  return [nats, segments, view, nodeKeyFile].some((path) => existsSync(path));
+  return [nats, segments, view, nodeKeyFile].some((path) => pathExists(path));
 }
 
 /** Whether a directory is absent, empty or locked, as it is before its disk is mounted. */

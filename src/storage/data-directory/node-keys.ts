@@ -8,9 +8,9 @@
 // `[iam]`. With a Spinifex configuration file, the shared key is the cluster key. A data directory created by
 // an earlier version keeps using the encryption key, because clients hold logins derived from it.
 
-import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import type { Config } from '../../contracts/config/config.ts';
+import { pathExists } from '../../base/platform/if-exists.ts';
 import { loadMasterKey, loadSharedKey } from '../../base/platform/master-key.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import { isUsed, type DataDirectory } from './data-directory.ts';
@@ -53,7 +53,7 @@ export function clusterKeyFileOf(files: KeyFiles, directory: DataDirectory): str
 
 export function takesIamKey({ config, usesIamKey }: KeyFiles, directory: DataDirectory): boolean {
   if (!config.hostEntries || config.iam === undefined) return false;
-  return usesIamKey ?? (!isUsed(directory) || existsSync(directory.iamKeyMarker));
+  return usesIamKey ?? (!isUsed(directory) || pathExists(directory.iamKeyMarker));
 }
 
 /**
@@ -63,7 +63,7 @@ export function takesIamKey({ config, usesIamKey }: KeyFiles, directory: DataDir
 export async function persistKeyChoice(files: KeyFiles, directory: DataDirectory): Promise<void> {
   // A start in an empty directory has written the marker, although the disks were used with the other key.
   if (files.usesIamKey === false) await rm(directory.iamKeyMarker, { force: true });
-  if (!takesIamKey(files, directory) || existsSync(directory.iamKeyMarker)) return;
+  if (!takesIamKey(files, directory) || pathExists(directory.iamKeyMarker)) return;
   await replaceFile(directory.iamKeyMarker, '', PRIVATE_MODE);
 }
 

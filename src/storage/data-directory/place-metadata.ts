@@ -1,9 +1,9 @@
 // Applies --metadata-path before a node starts. It never moves data and never lets a node that has metadata
 // start without it: the operator moves the directories, and this module checks and records the result.
 
-import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
+import { pathExists } from '../../base/platform/if-exists.ts';
 import { configRefusal, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { systemFiles } from '../../base/platform/files.ts';
@@ -62,17 +62,17 @@ export function metadataTargetOf(
 }
 
 function checkFirstUse(directory: DataDirectory, target: string): void {
-  const left = [directory.nats, directory.view].filter((path) => existsSync(path));
+  const left = [directory.nats, directory.view].filter((path) => pathExists(path));
   if (left.length > 0) {
-    if (['nats', 'view'].some((name) => existsSync(join(target, name))))
+    if (['nats', 'view'].some((name) => pathExists(join(target, name))))
       throw inBothPlaces(directory, target);
     const remedy = `Run \`mkdir ${target} && mv ${left.join(' ')} ${target}\` as the user of the node`;
     throw configRefusal(`the metadata of this node is still in ${directory.path}`, remedy);
   }
   // A node that has run before had metadata, so a missing directory is more likely a missing disk.
-  const hasRun = [directory.segments, directory.diskListFile].some((path) => existsSync(path));
+  const hasRun = [directory.segments, directory.diskListFile].some((path) => pathExists(path));
   const needed = hasRun ? target : join(target, '..');
-  if (!existsSync(needed))
+  if (!pathExists(needed))
     throw new PassingCondition(`${needed} does not exist. Mount the disk, or create the directory.`);
 }
 

@@ -3,11 +3,10 @@
 // A store is created at startup only on a node that has never had one, or whose `segments` directory an
 // operator has deleted. In every other case an empty directory is a disk that is not mounted.
 
-import { existsSync } from 'node:fs';
 import { invalidConfig } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../data-directory/data-directory.ts';
 import { systemFiles } from '../../base/platform/files.ts';
-import { ifExists } from '../../base/platform/if-exists.ts';
+import { ifExists, pathExists } from '../../base/platform/if-exists.ts';
 import { deviceOf } from './disk-probe.ts';
 import { newEntry, readDiskList, type DiskList, type DiskOwner } from './disk-records.ts';
 import { storedDisks, wasDeleted } from './stored-disks.ts';
@@ -58,7 +57,7 @@ async function firstList({ directory, owner, configuredPath }: InitialPlan): Pro
  * system of the data directory or on the root file system.
  */
 async function isBareMountPoint({ path, segments, maintenanceFile }: DataDirectory): Promise<boolean> {
-  if (!existsSync(maintenanceFile) || !(await systemFiles.readdir(path)).includes('segments')) return false;
+  if (!pathExists(maintenanceFile) || !(await systemFiles.readdir(path)).includes('segments')) return false;
   const identity = await ifExists(systemFiles.identityOf(segments));
   if (identity === undefined) return true;
   const parents = await Promise.all([path, '/'].map((one) => systemFiles.identityOf(one)));

@@ -5,9 +5,9 @@
 //   2. The node's key is on disk before the token is used. It identifies the machine when the reply is lost
 //      and the command is repeated.
 
-import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { withoutUndefined } from '../../../contracts/config/schema.ts';
+import { pathExists } from '../../../base/platform/if-exists.ts';
 import { invalidConfig, PredastoreError } from '../../../base/core/errors.ts';
 import { PRIVATE_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
@@ -44,7 +44,7 @@ export async function setUpJoiningNode(
 ): Promise<readonly string[]> {
   const client = new JoinClient(token, clock);
   const keyFile = setup.path(NODE_FILES.nodeKey);
-  const { privateKey, peerId } = existsSync(keyFile) ? await loadNodeKey(keyFile) : generateNodeKey();
+  const { privateKey, peerId } = pathExists(keyFile) ? await loadNodeKey(keyFile) : generateNodeKey();
   const nodeKeyPem = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
   const retrySecret = sha256Of(`predastore join retry v1\n${nodeKeyPem}`);
   const host = wanted.host ?? (await client.localAddress());

@@ -7,7 +7,6 @@
 //   1. A setup begins only in empty directories, and replaces only what an interrupted setup has written.
 //   2. Once `cluster.toml` was written, no key is replaced, because the node may have stored data with it.
 
-import { existsSync } from 'node:fs';
 import { access, constants, lchown, mkdir, readdir, readFile, rm, stat, chown } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { writeLayoutCopy } from '../../layout/layout-copy.ts';
@@ -28,7 +27,7 @@ import {
   replaceFile,
 } from '../../../base/platform/atomic-file.ts';
 import { systemFiles } from '../../../base/platform/files.ts';
-import { ifExists } from '../../../base/platform/if-exists.ts';
+import { ifExists, pathExists } from '../../../base/platform/if-exists.ts';
 import { writeActivationMarker, type Placement } from '../../layout/activation.ts';
 import { environmentLine, NODE_FILES, parseEnvironment, readEnvironment } from '../installed-node.ts';
 import { isSystemEntry } from '../../../storage/data-directory/system-entries.ts';
@@ -120,7 +119,7 @@ export class NodeSetup {
     const { configDirectory, dataDirectory, owner } = this.plan;
     // `join` may have waited for the network since `open`, while another run has begun or even finished.
     await readState(this.path(NODE_FILES.setup));
-    if (!this.isWritten && existsSync(this.path(NODE_FILES.config))) throw hasNode(configDirectory);
+    if (!this.isWritten && pathExists(this.path(NODE_FILES.config))) throw hasNode(configDirectory);
     await createDirectory(configDirectory, OPEN_DIRECTORY_MODE, '--config-dir');
     if (!this.isWritten) {
       await createDirectory(dataDirectory, PRIVATE_DIRECTORY_MODE, '--data-dir');
@@ -212,7 +211,7 @@ export function isHarmlessEntry(name: string): boolean {
 }
 
 async function readState(file: string): Promise<SetupState | undefined> {
-  if (!existsSync(file)) return undefined;
+  if (!pathExists(file)) return undefined;
   const other = await runningProcess(file);
   if (other !== undefined && other.pid !== process.pid)
     throw configRefusal(`process ${other.pid} is setting up ${dirname(file)}`, 'Wait until it has ended');
