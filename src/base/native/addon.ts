@@ -211,7 +211,7 @@ export const FrontInput = {
 export type FrontListener = (event: number, line: number, value: number, payload?: Buffer) => void;
 
 /** The version of the interface below. It must equal the one in `core/src/lib.rs`. */
-const EDITION = 17;
+const EDITION = 18;
 
 export interface NativeCore {
   edition(): number;

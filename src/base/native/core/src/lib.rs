@@ -27,5 +27,5 @@ use napi_derive::napi;
 /// `addon.ts` takes no core with another number. It grows with every change of an entry point.
 #[napi(catch_unwind)]
 pub fn edition() -> u32 {
-    17
+    18
 }
