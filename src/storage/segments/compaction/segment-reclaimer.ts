@@ -105,14 +105,21 @@ export class SegmentReclaimer {
       const room = space.roomFor('compaction');
       const bytesMax = Math.min(BATCH_BYTES_MAX, space.totalBytes * BATCH_FRACTION_MAX, room / 4);
       batch = layout.lastPieces(bytesMax);
-      const borrowing = freesInPlace || bytesOf(batch) <= space.roomFor('copies') ? batch : layout.pieces;
-      const neededBytes = bytesOf(borrowing);
-      if (neededBytes > room) return { kind: 'no-room', neededBytes };
-      // A slow reader would keep the metadata's room borrowed.
-      const isRead = freesInPlace ? isBeingRead(segment, batch) : segment.pinned.length > 0;
-      if (neededBytes > space.roomFor('copies') && isRead) return { kind: 'pinned' };
+      const obstacle = this.#obstacleTo(batch, layout);
+      if (obstacle !== undefined) return obstacle;
       await this.#mover.move(segment, { use: 'compaction', afterStep, rows: batch.map(({ rows }) => rows) });
     }
+  }
+
+  /** Why the batch may not borrow its room. Undefined if it may. */
+  #obstacleTo(batch: readonly Piece[], { segment, pieces }: SegmentLayout): ReclaimOutcome | undefined {
+    const { space, segments } = this.#parts;
+    if (bytesOf(batch) <= space.roomFor('copies')) return undefined;
+    const neededBytes = bytesOf(segments.freesInPlace ? batch : pieces);
+    if (neededBytes > space.roomFor('compaction')) return { kind: 'no-room', neededBytes };
+    // A slow reader would keep the metadata's room borrowed.
+    const isRead = segments.freesInPlace ? isBeingRead(segment, batch) : segment.pinned.length > 0;
+    return isRead ? { kind: 'pinned' } : undefined;
   }
 
   async #isStillStuck(segment: Segment, afterStep: MoveStepCallback): Promise<boolean> {
