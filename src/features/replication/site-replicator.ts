@@ -27,7 +27,8 @@ const WORKERS: Readonly<Record<SizeClass, number>> = { small: WORKERS_PER_SHARE 
 /** Each worker of the large size class has at most one multipart upload open. */
 export const OPEN_UPLOADS = WORKERS.large;
 const RETRY_BASE_MS = 1_000;
-const RETRY_MAX_MS = 60_000;
+/** One worker retries sooner, and its success wakes the others. */
+const RETRY_MAX_MS = { first: 25_000, others: 60_000 };
 
 export interface SiteReplicatorParts extends CopyParts, Pick<Runtime, 'logger' | 'random'> {
   readonly sites: Pick<ReplicationSites, 'route'>;
@@ -47,6 +48,7 @@ type Copy = Omit<VersionToCopy, 'isCurrent' | 'newerCopies'>;
 type Outcome = 'done' | 'deferred' | 'unreachable';
 
 export class SiteReplicator {
+  #hasEarlyRetry = false;
   readonly #parts: SiteReplicatorParts;
   readonly #signal: AbortSignal;
   readonly #backlog = new Backlog();
@@ -184,7 +186,13 @@ export class SiteReplicator {
       if (!isReachable) this.#enqueue(entry, sizeClass);
       if (!isReachable && this.#outage !== undefined) {
         const wake = AbortSignal.any([this.#signal, this.#outage.ended.signal]);
-        await clock.sleep(backoffMs(random, failures, RETRY_BASE_MS, RETRY_MAX_MS), wake);
+        const isFirst = !this.#hasEarlyRetry;
+        this.#hasEarlyRetry = true;
+        await clock.sleep(
+          backoffMs(random, failures, RETRY_BASE_MS, RETRY_MAX_MS[isFirst ? 'first' : 'others']),
+          wake,
+        );
+        if (isFirst) this.#hasEarlyRetry = false;
       }
       failures = isReachable || this.#outage === undefined ? 0 : failures + 1;
       this.#backlog.done(entry);

@@ -135,6 +135,18 @@ describe('with a replicating node', () => {
     expect(bench.received).toEqual(['good/key']);
   });
 
+  test('a long outage with one pending version has an attempt in every half minute', async () => {
+    let requests = 0;
+    bench.onRequest = () => ((requests += 1), fail(new PredastoreError('peer-unreachable', 'reset')));
+    await bench.put('bad', 'key');
+    await bench.start();
+    for (let round = 0; round < 40; round += 1) {
+      requests = 0;
+      await bench.clock.advance(30_000);
+      expect(requests).toBeGreaterThan(0);
+    }
+  });
+
   test('failed versions outlive the node, are listed in pages with their reason, and are retried by bucket', async () => {
     bench.onRequest = () => ({ status: 404, reason: 'NoSuchBucket' });
     for (const key of range(60)) await bench.put('bad', `k${key % 20}`);
