@@ -202,7 +202,9 @@ export class Operator {
     const serves = health !== undefined && health.state !== 'unavailable';
     // Lost objects also make the cluster unavailable, but have their own remedy.
     const isDown = !serves && health?.lost_objects === undefined;
-    const asking = site.hosts.filter((host) => (isDown || !host.isReady) && asksForRecovery(host));
+    const asking = site.hosts.filter(
+      (host) => !this.lostHosts.has(host) && (isDown || !host.isReady) && asksForRecovery(host),
+    );
     // With this verdict the metadata is served, so the nodes that run need no recovery.
     const hasMetadata = serves || textOf(health).includes('some objects may be unreadable');
     if (asking.length > 0)
