@@ -190,7 +190,7 @@ async function crowdDomain(context: Context): Promise<void> {
   systemDiskOf(host).fill(2 ** 30);
   await site.time.sleep(SPACE_SEEN_WITHIN_MS);
   for (const other of site.hosts)
-    if (other !== host) await site.insist('node', 'set', String(other.id), '--domain', 'shared');
+    if (other !== host) await site.insist('node', 'set', String(other.id), '--domain', `not-${host.name}`);
   if ((await catchesUp(context, 35_000, 5_000)) && isCrowded())
     throw new Violation('the cluster has caught up, although an object is in one of two failure domains');
   endOutages(context);
