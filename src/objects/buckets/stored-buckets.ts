@@ -58,19 +58,25 @@ export function createBucketStore(context: BucketContext): BucketStore {
   };
 }
 
+function initialSettings(
+  { metadata: { members } }: BucketContext,
+  { settings }: CreateBucketRequest,
+): BucketRecord['settings'] {
+  if (settings?.abortsUploads !== undefined && members.clusterVersion < VERSION_5)
+    throw new S3Error('ValidationError', 'AbortAbandonedUploads needs "predastore upgrade finalize" first');
+  return members.cluster?.record.abortsUploads === true ? { ...settings, abortsUploads: true } : settings;
+}
+
 async function createBucket(
   context: BucketContext,
   request: CreateBucketRequest,
   kind: { readonly public: boolean; readonly declared: boolean },
 ): Promise<CreateBucketOutcome> {
-  const { buckets, members } = context.metadata;
+  const { buckets } = context.metadata;
   if (!kind.declared && (await ownedBy(context, request.account)).length >= BUCKETS_PER_ACCOUNT_MAX) {
     return { kind: 'too-many' };
   }
-  if (request.settings?.abortsUploads !== undefined && members.clusterVersion < VERSION_5)
-    throw new S3Error('ValidationError', 'AbortAbandonedUploads needs "predastore upgrade finalize" first');
-  const abortsUploads = members.cluster?.record.abortsUploads === true;
-  const settings = abortsUploads ? { ...request.settings, abortsUploads } : request.settings;
+  const settings = initialSettings(context, request);
   const record: BucketRecord = {
     v: 1,
     id: context.random.bytes(8).toString('hex'),

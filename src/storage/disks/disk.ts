@@ -423,6 +423,10 @@ export class Disk {
     }
     await this.#account?.measure();
     if (isThorough) await this.#probeWrites();
+    this.#reviewRefusal();
+  }
+
+  #reviewRefusal(): void {
     // A refusal that a full or read-only disk explains must not appear when that state ends.
     if (!this.#shouldTakeWrites) this.#refusal = undefined;
     if (this.#refusal?.shards === undefined) return;
