@@ -14,7 +14,7 @@
 
 import type { Msg, MsgHdrs } from '@nats-io/transport-node';
 
-import { PredastoreError } from '../../../base/core/errors.ts';
+import { PredastoreError, wrapError } from '../../../base/core/errors.ts';
 import { lagFree, type TimeoutClock } from '../../../base/platform/clock.ts';
 import type { ChunkPiece } from './chunk-filter.ts';
 import { ChunkWire } from './chunk-wire.ts';
@@ -79,7 +79,10 @@ export class BulkLink {
       onError: (error) => link.#failSubscription(error),
     });
     // The server must know the subscription before a subject below it is announced.
-    await connection.nats.flush();
+    await connection.nats.flush().catch(async (error: unknown) => {
+      await connection.close();
+      throw wrapError('peer-unreachable', 'the connection for bodies was lost', error);
+    });
     await link.check();
     return link;
   }
