@@ -174,7 +174,7 @@ test('nodes that share a file system divide its room', () => {
 
 test('dead bytes count as room, unless they cannot be freed', () => {
   const space = { totalBytes: 1000, availableBytes: 40, fullBytes: 50 };
-  const disk = { device: 'a', space, totals: { deadBytes: 300, stuckBytes: 100 } };
+  const disk = { device: 'a', space, totals: { liveBytes: 100, deadBytes: 300, stuckBytes: 100 } };
   expect(roomBytes([disk, disk])).toBe(390);
 });
 
