@@ -51,7 +51,11 @@ export const VIEW_CASES: Readonly<Record<string, Case>> = {
     damageUnderLoad(context, context.chance.pick(['values', 'pages'])),
   'the view of the sender is corrupt too': async (context) => {
     await context.site.time.sleep(WRITTEN_MS);
-    damage(peerOf(context), ['openUploads'], 'values', 1);
+    const sender = peerOf(context);
+    const groups = offsetsOf(sender, viewOf(sender), 'openUploads', 'values');
+    // A node trusts no part of a view with several corrupt groups in one table (view-check.ts). Without a
+    // third view, the cluster would then need a recovery instead of healing itself.
+    flip(sender, viewOf(sender), context.site.hosts.length > 2 ? groups : groups.slice(0, 1));
     damage(context, ['notes'], 'values', 1);
     await context.site.statuses();
     await context.type('backups', 'start');
