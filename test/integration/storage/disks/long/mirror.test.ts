@@ -184,9 +184,10 @@ test('the shards that an outdated mirror names are kept until a disk needs their
     await one.put('meanwhile', 1);
     await one.untilMirrors('failed');
     const spaces = one.node.disks.all.map((disk) => jest.spyOn(disk, 'space', 'get'));
-    for (const space of spaces) space.mockReturnValue({ totalBytes: 1e12, availableBytes: 1e12 });
+    const sizes = { totalBytes: 1e12, nearFullBytes: 15e10, fullBytes: 5e10 };
+    for (const space of spaces) space.mockReturnValue({ ...sizes, availableBytes: 1e12 });
     expect(one.carried.mirrors.pausesReclaim).toBe(true);
-    spaces[1].mockReturnValue({ totalBytes: 1e12, availableBytes: 1e11 });
+    spaces[1].mockReturnValue({ ...sizes, availableBytes: 1e11 });
     expect(one.carried.mirrors.pausesReclaim).toBe(false);
   } finally {
     failing.mockRestore();
