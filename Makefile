@@ -11,6 +11,14 @@ NATS_CLI_VERSION := v0.5.0
 # Scripts of package.json that can run side by side, the longest first.
 CHECKS := $(addprefix check-,format rust-and-shell lint layers asyncapi dead contracts compatibility site prose tests)
 
+# The server runs only on Linux. Say so before anything is installed or compiled.
+LINUX_GOALS := $(filter-out help clean docker%,$(MAKECMDGOALS))
+ifneq ($(LINUX_GOALS),)
+ifneq ($(shell uname -s),Linux)
+$(error "make $(LINUX_GOALS)" needs Linux. Use a container: "make docker" builds the image, and "make docker-up" runs three nodes. See "In a container" in README.md)
+endif
+endif
+
 .DEFAULT_GOAL := help
 .PHONY: help compile build dev test-servers test-tools shipped-programs nats-cli test test-all test-durations test-long test-without-core test-long-without-core test-faults test-growth test-site test-guests test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit docs certs bench bench-release bench-overload bench-disk-space bench-perturbation clean \
 	release package test-package image test-image docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down

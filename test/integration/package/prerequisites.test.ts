@@ -1,4 +1,5 @@
 // `make package` and `make image` name everything that a machine lacks, before they install or compile anything.
+// Outside Linux, every target that needs it points to the container instead.
 
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
@@ -11,9 +12,10 @@ const directory = mkdtempSync(join(tmpdir(), 'predastore-prerequisites-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 
 /** The programs of a machine, each with what it prints. */
-const BARE = { id: '1000', node: 'v20.19.0', npm: 'npm ran', 'apt-get': '', 'dpkg-deb': '' };
+const BARE = { uname: 'Linux', id: '1000', node: 'v20.19.0', npm: 'npm ran', 'apt-get': '', 'dpkg-deb': '' };
 const COMPLETE = { ...BARE, cargo: 'cargo 1.200.0', rustc: 'rustc 1.200.0', cc: '', readelf: '' };
 const OLD_RUST = { ...COMPLETE, cargo: 'cargo 1.65.0', rustc: 'rustc 1.63.0' };
+const MAC = { ...COMPLETE, uname: 'Darwin' };
 const APT = 'sudo apt-get update && sudo apt-get install';
 
 function runWith(programs: Record<string, string>, program: string, ...args: string[]) {
@@ -64,6 +66,22 @@ test.each(['package', 'image'])('make %s checks before it runs npm', (target) =>
   expect(stderr).toContain(`make ${target} needs:`);
   expect(stderr.includes(' docker.io')).toBe(target === 'image');
 });
+
+test.each(['dev', 'test', 'package', 'image'])(
+  'outside Linux, make %s names the container route at once',
+  (target) => {
+    const { status, stdout, stderr } = runWith(MAC, 'make', '--dry-run', target);
+    expect({ status, stdout }).toEqual({ status: 2, stdout: '' });
+    expect(stderr).toContain(`"make ${target}" needs Linux. Use a container: "make docker"`);
+  },
+);
+
+test.each([[[]], [['help']], [['clean']], [['docker', 'docker-up', 'docker-down']]])(
+  'outside Linux, make accepts the targets %j',
+  (targets) => {
+    expect(runWith(MAC, 'make', '--dry-run', ...targets)).toMatchObject({ status: 0, stderr: '' });
+  },
+);
 
 test('make package stops with the whole message of a cargo that fails', () => {
   const plan = execFileSync('make', ['--dry-run', 'package'], { encoding: 'utf8' });
