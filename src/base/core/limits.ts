@@ -353,7 +353,7 @@ export const RECLAIM_GRACE_MIN_MS = 10_000;
 export const ORPHAN_GRACE_MIN_MS = 10_000;
 /**
  * GETs of one process that open shards before the stream leader has answered
- * (docs/internals/decisions/0007-early-reads.md). Each holds streams and memory until it does.
+ * (objects/read/get-object.ts). Each holds streams and memory until it does.
  */
 export const EARLY_READS_MAX = 64;
 /**

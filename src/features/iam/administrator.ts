@@ -3,7 +3,7 @@
 //
 // A caller who writes a policy or a trust policy can permanently obtain every right of the account. So it
 // must have those rights already: it is a long-lived key of this store without a policy and without an
-// expiry. No policy and no session grants these operations (docs/internals/decisions/0051-iam-api.md).
+// expiry. No policy and no session grants these operations (docs/internals/decisions/0049-user-keys.md).
 
 import { keyIdOfArn } from '../../auth/access-keys.ts';
 import { expiryOf } from '../../auth/identity.ts';

@@ -58,7 +58,7 @@ export interface BucketStore {
   /** A consistent read, which sees every change that was acknowledged before the call. */
   head(name: string): Promise<BucketRecord | undefined>;
   create(request: CreateBucketRequest): Promise<CreateBucketOutcome>;
-  /** Safe against concurrent PUTs: see docs/internals/decisions/0040-bucket-deletion.md. */
+  /** Safe against concurrent PUTs: see commit/bucket-condition.ts. */
   remove(name: string): Promise<RemoveBucketOutcome>;
   /**
    * Updates the bucket's record by compare-and-set, so that no concurrent change is lost. `resolve` sees the

@@ -1,7 +1,7 @@
 // Implements BucketStore on the metadata store.
 //
 // Buckets and objects share one totally ordered stream, so DeleteBucket and a concurrent PUT cannot both
-// succeed. See docs/internals/decisions/0040-bucket-deletion.md.
+// succeed. See commit/bucket-condition.ts.
 
 import { assert, present } from '../../base/core/assert.ts';
 import { whenResolved } from '../../base/core/maybe-promise.ts';

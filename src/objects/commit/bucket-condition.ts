@@ -38,7 +38,7 @@ export async function enforceVersioning(metadata: MetadataStore, { name }: Bucke
 
 /**
  * Checks after a commit that the bucket still existed. This is the writer's half of
- * docs/internals/decisions/0040-bucket-deletion.md.
+ * a deletion, which marks the bucket, checks that it is empty, and removes it (buckets/stored-buckets.ts).
  *
  * Buckets and objects share one stream, so sequence numbers order their events. If the commit came after a
  * deletion marked the bucket, the writer removes the mark. The deletion's last step, a compare-and-set on

@@ -3,7 +3,7 @@
 // The planner compares the cost of two plans. `direct` reads only the requested data cells. `rebuild` reads
 // the same columns of any K shards and reconstructs the other cells. A local read costs a fraction of a
 // remote one and decoding is cheap, so a local parity shard is preferred to a remote data shard when a range
-// covers all data shards (docs/internals/decisions/0004-read-local-parity.md).
+// covers all data shards. Such a read does not count as degraded.
 
 import { present } from '../../base/core/assert.ts';
 import type { BlobRecord } from '../../contracts/records.ts';

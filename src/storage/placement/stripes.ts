@@ -3,7 +3,7 @@
 // A blob consists of stripes of K full cells, then one shorter stripe for the rest. The cells of the last
 // stripe are min(cell, ⌈rest / K⌉ rounded up to a fragment) long and filled in order, so the last ones may be
 // short or empty. Parity is computed over zero-padded cells and stored without the padding
-// (docs/internals/decisions/0003-small-objects.md).
+// (docs/internals/decisions/0036-small-writes.md).
 //
 // Invariants:
 //   L1. The lengths of the data shards add up to the size of the blob.

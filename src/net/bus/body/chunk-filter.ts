@@ -2,9 +2,9 @@
 // parses them.
 //
 // The library reassembles a message that spans socket reads in a growing buffer, and full chunks always span
-// reads. That costs three times as much as forwarding the pieces
-// (docs/internals/decisions/0010-chunk-wire.md). The filter extracts only `MSG <base><id> <sid> <reply>
-// <size>`, without headers and with a valid chunk size. It passes everything else to the library unchanged.
+// reads. That costs three times as much as forwarding the pieces.
+// The filter extracts only `MSG <base><id> <sid> <reply> <size>`, without headers and with a valid chunk
+// size. It passes everything else to the library unchanged.
 //
 // Invariants:
 //   F1. The library receives all other protocol messages, complete and in order.

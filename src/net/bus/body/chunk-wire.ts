@@ -1,8 +1,8 @@
 // The fast path for chunks between a body stream and the socket of its NATS connection.
 //
 // On a bulk connection this module reads `MSG` and writes `PUB` for chunks itself
-// (docs/internals/decisions/0010-chunk-wire.md). The client library still handles connecting, authentication,
-// TLS, reconnecting, subscriptions and all other messages.
+// (docs/internals/decisions/0012-dependencies.md). The client library still handles connecting,
+// authentication, TLS, reconnecting, subscriptions and all other messages.
 //
 // Invariants:
 //   W1. Chunks and the library's messages never interleave on the socket. Chunks are written in the order of
