@@ -202,7 +202,11 @@ groups:
           summary: 'Node {{ $labels.instance }} is overloaded ({{ $labels.kind }}) and rejects requests with SlowDown.'
           action: 'Spread clients over all nodes; give this node more memory or file descriptors.'
       - alert: PredastoreErrors
-        expr: sum(rate(predastore_s3_requests_total{status=~"5..",status!="501"}[5m])) / sum(rate(predastore_s3_requests_total[5m])) > 0.05
+        expr: >-
+          sum(rate(predastore_s3_requests_total{status=~"5..",status!="501",operation!~".*Admin.*"}[5m])
+          or rate(predastore_s3_nats_requests_total{status=~"5..",status!="501"}[5m]))
+          / sum(rate(predastore_s3_requests_total{operation!~".*Admin.*"}[5m])
+          or rate(predastore_s3_nats_requests_total[5m])) > 0.05
         for: 10m
         labels: { severity: critical }
         annotations:

@@ -207,7 +207,8 @@ export class NodeServices {
     const sources = { config, layout, self, metadata, membership, certificate, statusPort };
     const reports = await this.#startReports(new ClusterRing(config, metadata.members), sources);
     const { admission } = this.#resources.load;
-    const plan = { config, layout, self, bus, identities, admission, metadata, ...reports };
+    const { requests } = this.features.started(startTraffic);
+    const plan = { config, layout, self, bus, identities, admission, metadata, requests, ...reports };
     await this.#parts.start(
       'service',
       () => startFencedService(plan, this.#runtime),

@@ -128,6 +128,7 @@ export class BusFixture {
       bus?: Bus;
       operations?: ServedOperation[];
       callers?: CallerCheck;
+      server?: object;
       cannotServe?: () => string | undefined;
       issueWriteToken?: () => string;
     } = {},
@@ -139,6 +140,7 @@ export class BusFixture {
       version: '0.1.0',
       admission: testAdmission(),
       issueWriteToken: options.issueWriteToken,
+      ...options.server,
       ...(options.callers === undefined ? {} : { callers: options.callers }),
       ...(options.cannotServe === undefined ? {} : { cannotServe: options.cannotServe }),
     });

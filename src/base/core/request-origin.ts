@@ -43,3 +43,8 @@ export interface VpcEndpoint {
   /** The JSON of the endpoint policy. Absent: the endpoint allows everything. */
   readonly policy?: string;
 }
+
+/** The request id of the calls that a gateway makes for a health check. They have no origin. */
+export const PROBE_REQUEST_ID = 'probe';
+/** As in nginx: the client went away before the end of the reply. */
+export const CLIENT_CLOSED_STATUS = 499;

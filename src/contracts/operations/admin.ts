@@ -315,7 +315,7 @@ export const adminHealth = operation('AdminHealth', {
 export const adminTraffic = operation('AdminTraffic', {
   kind: 'read',
   about:
-    'Reports the HTTP requests and repairs of the whole cluster in the last hour. Any node answers, also for nodes that are down.',
+    'Reports the requests of clients and the repairs of the whole cluster in the last hour. Any node answers, also for nodes that are down.',
   subject: 's3.admin.traffic',
   errors: ['ServiceUnavailable'],
   request: {},

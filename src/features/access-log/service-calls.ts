@@ -4,10 +4,12 @@
 
 import {
   callerAddressOf,
+  statusOf,
   type OperationCall,
   type OperationHandler,
   type OperationReply,
 } from '../../net/bus/rpc/operation.ts';
+import { isAdminOperation, type RequestCounter } from '../../net/bus/rpc/operation-parts.ts';
 import { operationNames, operations, type OperationName } from '../../contracts/operations.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { parameterOf, type AccessRecord } from '../../s3/gateway/access-record.ts';
@@ -37,14 +39,14 @@ export function loggedByNodes(client: S3Client): S3Client {
   };
 }
 
-/** The same operations. Those of the S3 API are recorded when their handler has answered. */
+/** The same operations. Those of users are recorded when their handler has answered. */
 export function withAccessLog(table: OperationTable, sink: AccessSink): OperationTable {
   const entries = operationNames.map((name): [OperationName, OperationHandler] => {
     const handler = table[name];
     if (name === 'AdminSnapshots') return [name, loggedAsMember(handler, sink)];
-    if (operations[name].http === undefined) return [name, handler];
+    if (isAdminOperation({ description: operations[name] })) return [name, handler];
     const logged = loggedHandler(handler, name, sink);
-    return [name, (call) => (isLoggedByGateway(call) ? handler(call) : logged(call))];
+    return [name, (call) => (isLoggedByGateway(name, call) ? handler(call) : logged(call))];
   });
   return Object.fromEntries(entries) as OperationTable;
 }
@@ -65,8 +67,23 @@ function loggedAsMember(handler: OperationHandler, sink: AccessSink): OperationH
   };
 }
 
-function isLoggedByGateway({ context: { origin } }: OperationCall): boolean {
-  return origin !== undefined && origin.logAtNode !== true;
+/** Records a request that reached no handler. Its parameters are not trusted, so it names no bucket. */
+export function refusalLogger({ add, isLogged, clock }: AccessSink): Required<RequestCounter>['refused'] {
+  return (operation, context, { status, code }, elapsedMs) => {
+    if (!isLogged('')) return;
+    const ended = { method: methodOf(operation), endedMs: clock.nowMs(), elapsedMs };
+    const record = recordOf({ operation, context, parameters: {} }, { status, error: code }, ended);
+    add(Object.assign(record, { call: undefined }));
+  };
+}
+
+function isLoggedByGateway(name: OperationName, { context: { origin } }: OperationCall): boolean {
+  return origin !== undefined && (origin.logAtNode !== true || operations[name].http === undefined);
+}
+
+function methodOf(name: OperationName): string {
+  const { http, readOnly } = operations[name];
+  return http?.split(/[ +]/, 1)[0] ?? (readOnly ? 'GET' : 'POST');
 }
 
 function loggedHandler(
@@ -74,8 +91,7 @@ function loggedHandler(
   name: OperationName,
   { add, isLogged, clock }: AccessSink,
 ): OperationHandler {
-  const { http = '', status } = operations[name];
-  const [method = ''] = http.split(/[ +]/, 1);
+  const method = methodOf(name);
   return async (call) => {
     const startedMs = clock.monotonicMs();
     const record = (outcome: Outcome): void => {
@@ -93,13 +109,13 @@ function loggedHandler(
       record({ status: refusal.status, error: refusal.code });
       throw error;
     }
-    record({ status: reply.result['ContentRange'] === undefined ? status : 206, error: '', reply });
+    record({ status: statusOf(operations[name], reply), error: '', reply });
     return reply;
   };
 }
 
 function recordOf(
-  call: OperationCall,
+  call: Omit<OperationCall, 'signal'>,
   { status, error, reply }: Outcome,
   { method, endedMs, elapsedMs }: Pick<AccessRecord, 'method' | 'endedMs' | 'elapsedMs'>,
 ): AccessRecord {

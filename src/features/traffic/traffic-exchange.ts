@@ -43,7 +43,7 @@ type RepairTotals = Pick<ShardRepairTotals, 'rebuiltBytes' | 'movedBytes' | 'fai
 const NO_REPAIRS: RepairTotals = { rebuiltBytes: 0, movedBytes: 0, failures: 0 };
 
 export class TrafficExchange {
-  /** Counts what the gateway of this node does. */
+  /** Counts the requests that clients send to this node, over HTTP and NATS. */
   readonly meter = new TrafficMeter();
   /** Of a node that has shards. */
   repairs: () => RepairTotals = () => NO_REPAIRS;

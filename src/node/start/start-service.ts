@@ -1,6 +1,6 @@
 // Starts the NATS service that handles this node's S3 and admin operations.
 
-import { withAccessLog } from '../../features/access-log/service-calls.ts';
+import { refusalLogger, withAccessLog } from '../../features/access-log/service-calls.ts';
 import type { Admission } from '../../net/admission/admission.ts';
 import { principalArnOf } from '../../auth/credentials.ts';
 import { OPERATOR_ACCOUNT } from '../../auth/operator-keys.ts';
@@ -52,6 +52,7 @@ import { startSharedNats } from '../../cluster/nats-server/start-shared-nats.ts'
 import { startSts } from '../../features/sts/start-sts.ts';
 import type { FeatureOperation, Features } from '../features.ts';
 import { startAccessLog } from '../../features/access-log/start-access-log.ts';
+import { startTraffic } from '../../features/traffic/start-traffic.ts';
 import { startKeys } from '../../features/keys/start-keys.ts';
 import { startKms } from '../../features/kms/start-kms.ts';
 import { startNatsLogins } from '../../features/nats-logins/start-nats-logins.ts';
@@ -65,6 +66,7 @@ interface ServerPlan {
   readonly metadata: MetadataPlane;
   readonly identities: Identities;
   readonly admission: Admission;
+  readonly requests?: OperationServerOptions['requests'];
   readonly logins?: LoginCallers | undefined;
   readonly changeFeed?: ChangeFeed;
   readonly isIsolated?: () => boolean;
@@ -105,7 +107,13 @@ export async function startService(
   const { cephAccount } = plan.config.s3;
   const table = cephAccount === undefined ? service : withCephDialect(service, cephAccount);
   const logins = features.started(startNatsLogins).serve(parts);
-  const server = await serveEverywhere({ ...plan, logins, writeTokens: parts.writeTokens }, table, runtime);
+  const refused = refusalLogger(features.started(startAccessLog));
+  const requests = { ...features.started(startTraffic).requests, refused };
+  const server = await serveEverywhere(
+    { ...plan, logins, requests, writeTokens: parts.writeTokens },
+    table,
+    runtime,
+  );
   return {
     parts,
     direct: server.direct,
@@ -294,7 +302,10 @@ function serviceOf(
   plan: ServerPlan,
   handlers: OperationTable,
   { tracer }: Runtime,
-): Pick<OperationServerOptions, 'node' | 'operations' | 'version' | 'cannotServe' | 'issueWriteToken'> {
+): Pick<
+  OperationServerOptions,
+  'node' | 'operations' | 'version' | 'cannotServe' | 'issueWriteToken' | 'requests'
+> {
   return {
     node: plan.self,
     operations: operationNames.map((name) => ({
@@ -303,6 +314,7 @@ function serviceOf(
       validate: (parameters) => validateRequest(name, parameters),
     })),
     version: predastoreVersion(),
+    requests: plan.requests,
     issueWriteToken: () => plan.writeTokens?.issue(),
     cannotServe: () => (plan.isIsolated?.() === true ? 'it cannot reach the metadata' : ownProblemOf(plan)),
   };

@@ -26,6 +26,7 @@ import type { SpanAttributes, Tracer } from '../../base/platform/tracer.ts';
 import { crossOriginHeadersOf, serviceCrossOriginHeaders, STS_CROSS_ORIGIN } from './cross-origin.ts';
 import { openGatedListener } from './gated-listener.ts';
 import { accessRecordOf, type AccessRecord } from './access-record.ts';
+import { CLIENT_CLOSED_STATUS } from '../../base/core/request-origin.ts';
 import { GatewayMetrics, type InFlight, InFlightWatch, RequestIds } from './running-requests.ts';
 import { HandshakeFailures } from './handshake-failures.ts';
 import { HostNames, type HostNameOptions } from './host-names.ts';
@@ -101,7 +102,6 @@ export interface Gateway {
 
 /** ListBuckets belongs to no region; SDKs sign it for this one. */
 const GLOBAL_REGION = 'us-east-1';
-const CLIENT_CLOSED_STATUS = 499;
 const REGION_HEADER = 'x-amz-bucket-region';
 const UNSIGNED: Authentication = { kind: 'anonymous', payload: UNSIGNED_PAYLOAD };
 

@@ -12,6 +12,7 @@
 import { Router, type Request, type Response } from 'express';
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { PROBE_REQUEST_ID } from '../../base/core/request-origin.ts';
 import { isS3Error } from '../../contracts/s3-errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { isAdminCall } from './admin-calls.ts';
@@ -58,6 +59,7 @@ export interface NodeRouteOptions extends MaintenanceOptions, Pick<Runtime, 'log
   readonly minioDialect?: boolean;
 }
 
+const AS_PROBE = { context: { requestId: PROBE_REQUEST_ID } };
 const BEARER = /^Bearer(?: +|$)(.*)$/i;
 const PROBE_URL = /^\/-\/(healthz|readyz|metrics)$/;
 /** Not a pattern with a parameter, which Express would percent-decode. */
@@ -104,7 +106,7 @@ export class NodeRoutes {
     if (path === undefined) return false;
     const object = { Bucket: 'minio', Key: path.slice('/minio/'.length) };
     try {
-      await this.#options.client.call('HeadObject', object, { context: { requestId: 'probe' } });
+      await this.#options.client.call('HeadObject', object, AS_PROBE);
       return true;
     } catch (error) {
       if (!isS3Error(error)) throw error;
@@ -124,7 +126,7 @@ export class NodeRoutes {
   async #isProbe(request: IncomingMessage, bucket: string): Promise<boolean> {
     if (!this.#mayBeProbe(request)) return false;
     try {
-      await this.#options.client.call('HeadBucket', { Bucket: bucket }, { context: { requestId: 'probe' } });
+      await this.#options.client.call('HeadBucket', { Bucket: bucket }, AS_PROBE);
       return false;
     } catch (error) {
       // Probes must also work while the metadata is unavailable.

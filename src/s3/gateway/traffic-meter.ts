@@ -1,4 +1,4 @@
-// Counts the traffic of a gateway for the samples that each node keeps of the last hour.
+// Counts the traffic of clients for the samples that each node keeps of the last hour.
 //
 // Bytes are counted as they are transferred, so a ten-minute download does not appear as a peak at its end.
 

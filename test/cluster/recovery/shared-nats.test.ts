@@ -89,6 +89,11 @@ test(
       expect(change.value).toMatchObject({ Type: 'put', Key: 'chunk' });
       const { value: event } = await events[Symbol.asyncIterator]().next();
       expect(event.json().Records[0].s3.object.key).toBe('chunk');
+      const metrics = spawnSync('curl', [
+        '-sk',
+        `${cluster.endpoint(nodeId(1))}/-/metrics`,
+      ]).stdout.toString();
+      expect(metrics).toContain('_nats_requests_total{via="nats",operation="PutObject",status="200"} 1\n');
       await expect(plain.request('s3.admin.status', '', { timeout: LIMIT_MS })).rejects.toThrow(
         'no responders',
       );

@@ -43,6 +43,7 @@ export interface ReceiverOptions {
   readonly shape: WindowShape;
   /** True for requests: the owner sends the final reply with `finish`. For replies the receiver sends it. */
   readonly ownerFinishes: boolean;
+  readonly onReceived?: ((bytes: number) => void) | undefined;
   /** Called once, when nothing more will be received; with the reason when that is a failure. */
   readonly onClose: (failure: Error | undefined) => void;
 }
@@ -212,6 +213,7 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     }
     this.#received += 1;
     this.#receivedBytes += piece.sizeBytes;
+    this.#options.onReceived?.(piece.sizeBytes);
     return true;
   }
 

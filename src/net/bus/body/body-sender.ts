@@ -53,6 +53,7 @@ interface SenderOptions {
 export class BodySender implements LinkedStream, PathSender {
   /** Base of the subjects on which the receiver answers. */
   readonly ack: string;
+  onSent: ((bytes: number) => void) | undefined;
   readonly #pathTo: (to: string) => SendPath | undefined;
   readonly #link: BulkLink;
   readonly #body: OutgoingStream;
@@ -296,6 +297,7 @@ export class BodySender implements LinkedStream, PathSender {
     if (this.#to === undefined) return;
     this.#sent += 1;
     this.#bytesSent += chunk.length;
+    this.onSent?.(chunk.length);
     if (isImportedReply(this.#to))
       this.#link.publish(this.#to, chunk, { headers: singleHeader(HEADER.chunk, String(this.#sent)) });
     else this.#link.sendChunk(this.#to, `${this.ack}.${this.#sent}`, chunk);

@@ -5,6 +5,8 @@
 //   X2. The node grants a body stream when the handler first reads the body, so a request that is rejected
 //       earlier causes no upload.
 //   X3. A body that a handler returns is either sent to the caller or released.
+//   X4. A client's request is counted once, after the last byte of its reply. A gateway counts its own
+//       requests, so its calls are not counted here, even if they are refused before their origin is verified.
 
 import { headers as newHeaders, type Msg, type MsgHdrs } from '@nats-io/transport-node';
 
@@ -19,6 +21,7 @@ import {
 import { present } from '../../../base/core/assert.ts';
 import { errorOf, PredastoreError } from '../../../base/core/errors.ts';
 import { INLINE_BODY_BYTES_MAX, RESULT_BYTES_MAX } from '../../../base/core/limits.ts';
+import { CLIENT_CLOSED_STATUS, PROBE_REQUEST_ID } from '../../../base/core/request-origin.ts';
 import { operations } from '../../../contracts/operations.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
 import { deniedBecause, invalidRequest, S3Error, validationError } from '../../../contracts/s3-errors.ts';
@@ -46,7 +49,7 @@ import {
 import type { AcceptHeader, BodyHeader, GrantHeader } from '../../../contracts/messages.ts';
 import { addressIn, ownerOf } from '../logins/login-subjects.ts';
 import { LazyBytes } from '../body/lazy-bytes.ts';
-import type { CallContext, OperationCall, OperationReply } from './operation.ts';
+import { statusOf, type CallContext, type OperationCall, type OperationReply } from './operation.ts';
 import {
   decodeRequest,
   readAccept,
@@ -59,6 +62,7 @@ import {
   isAdminOperation,
   permitFor,
   type Permit,
+  type RequestCounter,
   type ServedOperation,
   type ServerParts,
 } from './operation-parts.ts';
@@ -89,6 +93,10 @@ export class OperationExchange {
   #replied = false;
   /** Set if the reply may have to wait for its turn. */
   #pacedReply: Promise<void> | undefined;
+  /** Undefined if the request is not counted. */
+  #counter: RequestCounter | undefined;
+  #stage: 'arrived' | 'verified' | 'handled' | 'streaming' = 'arrived';
+  #status = 0;
 
   constructor(parts: ServerParts, operation: ServedOperation, msg: Msg, replyTo: string) {
     this.#parts = parts;
@@ -111,9 +119,13 @@ export class OperationExchange {
       await (isAdminOperation(this.#operation) ? operators : callerChecks).run(() => this.#checkCaller());
       if (requiresEndpoint(this.#headers) && this.#context.origin?.endpoint === undefined)
         throw deniedBecause('The VPC endpoint of the request cannot be verified.');
+      this.#stage = 'verified';
       const permit = await permitFor(this.#parts, this.#operation, this.#context);
       try {
-        const reply = await this.#operation.handler(await this.#readCall(permit));
+        const call = await this.#readCall(permit);
+        this.#stage = 'handled';
+        const reply = await this.#operation.handler(call);
+        this.#status = statusOf(this.#operation.description, reply);
         // The key that signed the request may have been revoked or have expired meanwhile.
         if (this.#operation.description.longPoll === true) await this.#checkCaller();
         await this.#reply(reply);
@@ -124,13 +136,36 @@ export class OperationExchange {
       return undefined;
     } catch (error) {
       return this.#replyError(error);
+    } finally {
+      if (this.#stage !== 'streaming') this.#finishCount();
     }
   }
 
   /** Instead of `run`: replies with `error` without reading the request, and returns its code. */
   refuse(error: S3Error): string {
     this.#context = { requestId: this.#parts.newRequestId() };
-    return this.#replyError(error);
+    this.#startCount();
+    const code = this.#replyError(error);
+    this.#finishCount();
+    return code;
+  }
+
+  #startCount(): void {
+    const isOfGateway =
+      this.#parts.hasGateways &&
+      (this.#headers.has(NAME.origin) || this.#headers.get(NAME.requestId) === PROBE_REQUEST_ID);
+    if (isOfGateway || isAdminOperation(this.#operation)) return;
+    this.#counter = this.#parts.requests;
+    this.#counter?.started(this.#operation.description);
+    this.#counter?.received(this.#msg.data.length);
+  }
+
+  #finishCount(): void {
+    this.#counter?.finished(this.#operation.description, this.#status, this.#elapsedMs());
+  }
+
+  #elapsedMs(): number {
+    return this.#parts.clock.monotonicMs() - this.#arrivedMs;
   }
 
   /** Sends a heartbeat if the caller requested them, unless it had better move to another node. */
@@ -157,7 +192,11 @@ export class OperationExchange {
   }
 
   #readHeaders(): void {
-    this.#headers = headerMap(this.#msg);
+    try {
+      this.#headers = headerMap(this.#msg);
+    } finally {
+      this.#startCount();
+    }
     this.#context = { requestId: this.#parts.newRequestId() };
     this.#context = readContext(this.#headers, () => this.#context.requestId);
     this.#accept = readAccept(this.#headers.get(NAME.accept));
@@ -243,6 +282,7 @@ export class OperationExchange {
         lengthBytes: body.lengthBytes,
         shape,
         ownerFinishes: true,
+        onReceived: this.#counter?.received,
         onClose: (failure) => {
           release();
           if (failure !== undefined) this.#abort(failure);
@@ -293,9 +333,9 @@ export class OperationExchange {
 
   /** A lone call or an earlier release confirms nothing. A slow read then shows that links may be full. */
   #slowPathFor({ lengthBytes }: OutgoingBody): SendPath | undefined {
-    const { clock, replies } = this.#parts;
+    const { replies } = this.#parts;
     if (this.#accept.node !== true || lengthBytes <= UNPACED_BYTES_MAX) return undefined;
-    const mayQueue = this.#accept.confirm === true || clock.monotonicMs() - this.#arrivedMs >= SLOW_READ_MS;
+    const mayQueue = this.#accept.confirm === true || this.#elapsedMs() >= SLOW_READ_MS;
     return mayQueue ? replies.slowPathTo(this.#replyTo, lengthBytes) : undefined;
   }
 
@@ -376,9 +416,12 @@ export class OperationExchange {
   }
 
   async #sendBody(sender: BodySender, window: StreamWindow): Promise<void> {
+    this.#stage = 'streaming';
+    sender.onSent = this.#counter?.sent;
     try {
       await sender.run();
     } catch (error) {
+      this.#status = CLIENT_CLOSED_STATUS;
       this.#parts.logger.debug('sending a reply body was interrupted', {
         requestId: this.#context.requestId,
         error,
@@ -386,6 +429,7 @@ export class OperationExchange {
       this.#abort(errorOf(error));
     } finally {
       window.release();
+      this.#finishCount();
     }
   }
 
@@ -402,6 +446,12 @@ export class OperationExchange {
       headers.append(HEADER.errorDetail, headerJson({ fields, headers: extra }));
     }
     this.#respond(errorPayload(s3), headers, s3.status >= 500);
+    // An upload that its sender has abandoned is no failure of the node.
+    this.#status = s3.status >= 500 && this.#abortReason !== undefined ? CLIENT_CLOSED_STATUS : s3.status;
+    if (this.#stage === 'arrived' || this.#stage === 'verified') {
+      const caller = this.#stage === 'verified' ? this.#context : { requestId: this.#context.requestId };
+      this.#counter?.refused?.(this.#operation.description.name, caller, s3, this.#elapsedMs());
+    }
     return s3.code;
   }
 
@@ -417,6 +467,7 @@ export class OperationExchange {
     const near = this.#headers.get(NAME.near);
     if (near !== undefined && !hasFailed) this.#parts.confirmNear(this.#operation, near, headers);
     this.#replied = true;
+    this.#counter?.sent(Buffer.byteLength(payload));
     if (this.#receiver !== undefined) this.#receiver.finish(payload, headers);
     else this.#parts.publish(this.#replyTo, payload, headers);
   }

@@ -10,6 +10,7 @@ import type { HeaderMap } from './envelope.ts';
 import type { PacedReplies } from './paced-replies.ts';
 import type { CallContext, OperationHandler } from './operation.ts';
 import type { OperationDescription, OperationName } from '../../../contracts/operations.ts';
+import type { S3Error } from '../../../contracts/s3-errors.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { Limiter } from '../../../base/platform/limiter.ts';
 
@@ -46,6 +47,21 @@ export function permitFor(
   }));
 }
 
+/** Counts the requests of NATS clients. Those of operators and gateways do not reach it. */
+export interface RequestCounter {
+  readonly started: (operation: OperationDescription) => void;
+  readonly received: (bytes: number) => void;
+  readonly sent: (bytes: number) => void;
+  readonly finished: (operation: OperationDescription, status: number, elapsedMs: number) => void;
+  /** Also called for a request that did not reach its handler. The context names only a verified caller. */
+  readonly refused?: (
+    operation: OperationName,
+    context: CallContext,
+    error: S3Error,
+    elapsedMs: number,
+  ) => void;
+}
+
 /** The dependencies that all exchanges share. */
 export interface ServerParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly admission: Pick<Admission, 'admit'>;
@@ -58,6 +74,9 @@ export interface ServerParts extends Pick<Runtime, 'clock' | 'logger'> {
   /** If this is absent, the identity in a request's headers is trusted. */
   readonly callers: CallerCheck | undefined;
   readonly logins: LoginCallers | undefined;
+  readonly requests: RequestCounter | undefined;
+  /** Whether the gateways of the cluster send their calls on this connection. */
+  readonly hasGateways: boolean;
   maxPayloadBytes(): number;
   allowsReplyTo(subject: string): boolean;
   newRequestId(): string;

@@ -51,6 +51,7 @@ import {
   type CallerCheck,
   isAdminOperation,
   type LoginCallers,
+  type RequestCounter,
   type ServedOperation,
   type ServerParts,
 } from './operation-parts.ts';
@@ -79,6 +80,7 @@ export interface OperationServerOptions {
   /** Semantic version, for `nats micro`. */
   readonly version: string;
   readonly metrics?: Metrics;
+  readonly requests?: RequestCounter | undefined;
   readonly admission: Pick<Admission, 'admit'>;
   /** Why this node cannot serve users right now; undefined if it can. It is polled. */
   readonly cannotServe?: () => string | undefined;
@@ -146,6 +148,8 @@ export class OperationServer implements DirectCalls {
       replies: new PacedReplies(bus.control, bus.clock),
       callers: options.callers,
       logins: undefined,
+      requests: options.requests,
+      hasGateways: options.generalSubjectsOnly !== true,
       maxPayloadBytes: () => bus.control.maxPayloadBytes,
       allowsReplyTo: (subject) => bus.control.allowsReplyTo(subject),
       newRequestId: () => bus.random.bytes(8).toString('hex').toUpperCase(),
@@ -235,6 +239,7 @@ export class OperationServer implements DirectCalls {
     const parts: ServerParts = {
       ...this.#parts,
       logins,
+      hasGateways: false,
       callerChecks: new Limiter(OPERATIONS_RUNNING_MAX, CALLS_PENDING_MAX, wait),
       bulk: new LazyBulkLink(bus, `${LOGIN_STREAMS}.${node}`),
       replies: new PacedReplies(bus.control, bus.clock),

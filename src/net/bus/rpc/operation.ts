@@ -71,3 +71,8 @@ export interface OperationReply {
 }
 
 export type OperationHandler = (call: OperationCall) => Promise<OperationReply>;
+
+/** The status that a successful reply would have over HTTP. */
+export function statusOf(operation: { readonly status: number }, { result }: OperationReply): number {
+  return result['ContentRange'] === undefined ? operation.status : 206;
+}

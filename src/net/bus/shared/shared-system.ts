@@ -31,7 +31,14 @@ export interface SharedSystemOptions {
   readonly own: Bus;
   readonly service: Pick<
     OperationServerOptions,
-    'node' | 'operations' | 'callers' | 'queueGroup' | 'version' | 'cannotServe' | 'issueWriteToken'
+    | 'node'
+    | 'operations'
+    | 'callers'
+    | 'queueGroup'
+    | 'version'
+    | 'cannotServe'
+    | 'issueWriteToken'
+    | 'requests'
   >;
   readonly admission: Pick<Admission, 'admit'>;
   readonly relaysEvents: boolean;

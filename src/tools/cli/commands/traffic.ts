@@ -16,13 +16,16 @@ export interface Traffic {
 
 export type Rates = Readonly<ReturnType<typeof ratesBetween>>;
 
+/** Adds up HTTP and NATS, without the admin requests of the console. */
 export function trafficIn(samples: string): Traffic {
+  const both = samples.replaceAll('_s3_nats_', '_s3_').replace(/^.*operation="\w*Admin.*$/gm, '');
+  const sum = (name: string, label?: string): number => sumOfMetric(both, name, label) ?? 0;
   return {
-    requests: sumOfMetric(samples, 'predastore_s3_requests_total') ?? 0,
-    errors: sumOfMetric(samples, 'predastore_s3_requests_total', 'status="5') ?? 0,
-    receivedBytes: sumOfMetric(samples, 'predastore_s3_received_bytes_total') ?? 0,
-    sentBytes: sumOfMetric(samples, 'predastore_s3_sent_bytes_total') ?? 0,
-    busySeconds: sumOfMetric(samples, 'predastore_s3_request_seconds_sum') ?? 0,
+    requests: sum('predastore_s3_requests_total'),
+    errors: sum('predastore_s3_requests_total', 'status="5'),
+    receivedBytes: sum('predastore_s3_received_bytes_total'),
+    sentBytes: sum('predastore_s3_sent_bytes_total'),
+    busySeconds: sum('predastore_s3_request_seconds_sum'),
   };
 }
 

@@ -67,6 +67,39 @@ function alertCase(values, alerts) {
     alertCase({ failed_versions: 2, 'excluded_versions{reason="sse-kms"}': 2 }, [['Failed'], ['Excludes']]),
     alertCase({ 'leader{state="copying"}': 1, 'excluded_versions{reason="delete-marker"}': 2 }, []),
   ];
+  expectRulesToPass(tests);
+});
+
+(hasPromtool ? test : test.skip)('the error alert adds up HTTP and NATS, without admin requests', () => {
+  const http = (status, operation = 'PutObject') =>
+    `requests_total{operation="${operation}",status="${status}"}`;
+  const nats = (status) => `nats_requests_total{via="nats",operation="PutObject",status="${status}"}`;
+  const cases = [
+    [{ [nats(503)]: 9 }, true],
+    [{ [http(503)]: 9 }, true],
+    [{ [http(503)]: 3, [nats(503)]: 3, [http(200)]: 94 }, true],
+    [{ [http(503)]: 4, [http(200)]: 48, [nats(200)]: 48 }, false],
+    [{ [http(503, 'AdminStatus')]: 9, [nats(501)]: 9, [nats(499)]: 9 }, false],
+  ];
+  expectRulesToPass(
+    cases.map(([perMinute, fires]) => ({
+      interval: '1m',
+      input_series: Object.entries(perMinute).map(([name, step]) => ({
+        series: `predastore_s3_${name}`,
+        values: `0+${step}x40`,
+      })),
+      promql_expr_test: [
+        {
+          expr: 'count(ALERTS{alertstate="firing", alertname="PredastoreErrors"})',
+          eval_time: '30m',
+          exp_samples: fires ? [{ labels: '{}', value: 1 }] : [],
+        },
+      ],
+    })),
+  );
+});
+
+function expectRulesToPass(tests) {
   const directory = mkdtempSync(join(tmpdir(), 'predastore-alerts-'));
   const file = join(directory, 'tests.json');
   writeFileSync(
@@ -80,4 +113,4 @@ function alertCase(values, alerts) {
   const { status, stdout, stderr } = spawnSync('promtool', ['test', 'rules', file], { encoding: 'utf8' });
   rmSync(directory, { recursive: true });
   expect({ status, said: stdout + stderr }).toEqual({ status: 0, said: expect.stringContaining('SUCCESS') });
-});
+}

@@ -25,6 +25,18 @@ test('rates are the difference between two samples', () => {
   });
 });
 
+test('requests over NATS are added, and admin requests are left out', () => {
+  const http = samples(10, 2, 1);
+  const admin = 'predastore_s3_requests_total{operation="AdminStatus",status="503"} 7\n';
+  expect(trafficIn(http + admin + http.replaceAll('_s3_', '_s3_nats_'))).toEqual({
+    requests: 24,
+    errors: 4,
+    receivedBytes: 2000,
+    sentBytes: 8000,
+    busySeconds: 2,
+  });
+});
+
 test('a node that restarted between samples counts from its start', () => {
   const rates = ratesBetween(trafficIn(samples(1_000, 0, 50)), trafficIn(samples(4, 0, 0.1)), 1_000);
   expect(rates).toMatchObject({ requestsPerSecond: 4, sentPerSecond: 4_000, meanMs: 25 });
