@@ -43,7 +43,6 @@ export const getBucketCors = operation('GetBucketCors', {
 export const putBucketCors = operation('PutBucketCors', {
   kind: 'edit',
   about: 'Sets the CORS configuration of a bucket.',
-  support: { remark: '100 rules' },
   http: 'PUT bucket?cors',
   action: 's3:PutBucketCORS',
   errors: [...BUCKET_CHANGE_ERRORS, 'InvalidRequest', 'MalformedXML'],

@@ -17,7 +17,6 @@ const configurationOf = <const Rule extends Members>(rule: Rule) =>
 export const getBucketEncryption = operation('GetBucketEncryption', {
   kind: 'read-bucket-or-snapshot',
   about: 'Reads the default encryption of a bucket.',
-  support: { remark: 'AES256 by default' },
   http: 'GET bucket?encryption',
   action: 's3:GetEncryptionConfiguration',
   errors: [...BUCKET_ERRORS, 'ServerSideEncryptionConfigurationNotFoundError'],

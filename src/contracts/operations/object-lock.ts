@@ -57,7 +57,6 @@ export const getObjectLockConfiguration = operation('GetObjectLockConfiguration'
 export const putObjectLockConfiguration = operation('PutObjectLockConfiguration', {
   kind: 'change',
   about: 'Enables Object Lock on a bucket and sets its default retention.',
-  support: { remark: 'also for existing buckets with versioning' },
   http: 'PUT bucket?object-lock',
   action: 's3:PutBucketObjectLockConfiguration',
   errors: [
@@ -101,7 +100,6 @@ export const getObjectRetention = operation('GetObjectRetention', {
 export const putObjectRetention = operation('PutObjectRetention', {
   kind: 'change',
   about: 'Sets, extends or removes the retention of a version.',
-  support: { remark: 'both modes; an empty document removes it' },
   http: 'PUT object?retention',
   action: 's3:PutObjectRetention',
   errors: [...VERSION_CHANGE_ERRORS, 'InvalidRequest', 'MalformedXML'],

@@ -52,7 +52,7 @@ export const putObject = operation('PutObject', {
   kind: 'upload',
   direct: true,
   about: 'Stores an object under a key, replacing the current one.',
-  support: { remark: 'conditions, checksums, tags, ACL, SSE-C and SSE-KMS, object lock, append' },
+  support: { remark: 'can also [append](rename-and-append.md#append)' },
   http: 'PUT object',
   action: 's3:PutObject',
   takesBody: true,
@@ -157,7 +157,7 @@ export const deleteObject = operation('DeleteObject', {
   kind: 'change',
   direct: true,
   about: 'Deletes an object; succeeds if there is none.',
-  support: { remark: 'conditions on entity tag, time and size; no MFA' },
+  support: { remark: 'no MFA' },
   http: 'DELETE object',
   action: 's3:DeleteObject',
   errors: [
@@ -208,7 +208,6 @@ export const deleteObject = operation('DeleteObject', {
 export const deleteObjects = operation('DeleteObjects', {
   kind: 'change',
   about: 'Deletes up to 1000 objects, each with its own outcome.',
-  support: { remark: '1000 keys, with versions and conditions for each' },
   http: 'POST bucket?delete',
   action: 's3:DeleteObject',
   errors: BUCKET_ERRORS,

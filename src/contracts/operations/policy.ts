@@ -18,7 +18,6 @@ export const getBucketPolicy = operation('GetBucketPolicy', {
 export const putBucketPolicy = operation('PutBucketPolicy', {
   kind: 'change',
   about: 'Sets a bucket policy.',
-  support: { remark: '20 KiB; enforced over HTTP and NATS' },
   http: 'PUT bucket?policy',
   action: 's3:PutBucketPolicy',
   errors: [...BUCKET_CHANGE_ERRORS, 'MalformedPolicy', 'MethodNotAllowed'],

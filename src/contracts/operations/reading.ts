@@ -148,7 +148,6 @@ export const getObject = operation('GetObject', {
   ignoresUnknown: true,
   direct: true,
   about: 'Reads an object or a range of it.',
-  support: { remark: 'one range, `partNumber`, conditions, response overrides' },
   http: 'GET object',
   action: 's3:GetObject',
   returnsBody: true,

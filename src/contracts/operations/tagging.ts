@@ -30,7 +30,6 @@ export const getBucketTagging = operation('GetBucketTagging', {
 export const putBucketTagging = operation('PutBucketTagging', {
   kind: 'edit',
   about: 'Replaces the tags of a bucket.',
-  support: { remark: '50 tags' },
   http: 'PUT bucket?tagging',
   action: 's3:PutBucketTagging',
   errors: [...BUCKET_CHANGE_ERRORS, 'BadRequest', 'InvalidRequest', 'InvalidTag', 'MalformedXML'],
@@ -87,7 +86,6 @@ export const getObjectTagging = operation('GetObjectTagging', {
 export const putObjectTagging = operation('PutObjectTagging', {
   kind: 'edit',
   about: 'Replaces the tags of an object.',
-  support: { remark: 'ten tags' },
   http: 'PUT object?tagging',
   action: 's3:PutObjectTagging',
   errors: [...VERSION_CHANGE_ERRORS, 'BadRequest', 'InvalidTag'],

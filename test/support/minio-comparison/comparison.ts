@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import type { SeededChance } from '../seeded-chance.ts';
+import { MINOR_DIFFERENCES } from './minor-differences.ts';
 import type { Store } from './stores.ts';
 
 const PAGE = new URL('../../../docs/reference/minio-differences.md', import.meta.url);
@@ -11,13 +12,18 @@ export type Dimension = (comparison: Comparison, chance: SeededChance) => Promis
 
 const rowOf = (cells: readonly string[]): string => cells.join(' | ').replaceAll('`', '');
 
-/** Each row has the form `case | MinIO | here`. */
+/** Each row has the form `case | MinIO | here`. The heading above a table names its area. */
 export function listedDifferences(): readonly { readonly area: string; readonly row: string }[] {
-  const lines = readFileSync(PAGE, 'utf8').match(/^\|.*/gm) ?? [];
-  return lines.slice(2).map((line) => {
-    const [, area = '', ...cells] = line.split('|').map((cell) => cell.trim());
-    return { area, row: rowOf(cells.slice(0, 3)) };
+  const sections = readFileSync(PAGE, 'utf8').split(/^#+ /m);
+  const documented = sections.flatMap((section) => {
+    const area = section.slice(0, section.indexOf('\n')).toLowerCase();
+    const lines = section.match(/^\|.*/gm) ?? [];
+    return lines.slice(2).map((line) => ({ area, row: rowOf(line.split(/ *\| */).slice(1, 4)) }));
   });
+  const minor = Object.entries(MINOR_DIFFERENCES).flatMap(([area, rows]) =>
+    rows.map((row) => ({ area, row })),
+  );
+  return [...documented, ...minor];
 }
 
 export class Comparison {
