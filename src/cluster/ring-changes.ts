@@ -90,7 +90,7 @@ export class RingChanges {
     if (action === 'drain') await this.#drain(id, force);
     if (action === 'remove') await this.#remove(id, force);
     if (action === 'accept') await this.#accept(id);
-    else logger.warn('the ring was changed', { action, member: id, epoch: ring.epoch });
+    else logger.info('the ring was changed', { action, member: id, epoch: ring.epoch });
     return describeMembers(this.#parts);
   }
 
@@ -238,7 +238,7 @@ export class RingChanges {
   async #accept(id: NodeId): Promise<void> {
     const { metadata, logger } = this.#parts;
     if (!(await metadata.members.forget(id))) throw invalidRequest(`node ${id} is not a member`);
-    logger.warn('removed a member record: the node may rejoin with a new key', { member: id });
+    logger.info('removed a member record: the node may rejoin with a new key', { member: id });
   }
 
   #registered(id: NodeId): NodeRecord {

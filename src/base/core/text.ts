@@ -121,6 +121,18 @@ export function percentEncoded(text: string): string {
   );
 }
 
+/** C0 and C1 controls, DEL, the characters that reorder text, and Unicode's line and paragraph separators. */
+const INTERPRETED = /[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu;
+const SHORT_ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' };
+
+/** The escapes are those of JSON, so a line of a JSON document keeps its value. */
+export function escapedControls(line: string): string {
+  return line.replace(
+    INTERPRETED,
+    (character) => SHORT_ESCAPES[character] ?? `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+}
+
 /** Quotes a path for a command in a remedy, which an operator may paste into a shell. */
 export function shellQuoted(path: string): string {
   return /^[\w./@:+-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;

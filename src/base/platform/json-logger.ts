@@ -3,7 +3,7 @@
 // strings, and key material is binary.
 
 import { destination, pino, type Logger as PinoLogger } from 'pino';
-import { isJournal, withPriority } from './journal.ts';
+import { isJournal, JOURNAL_FORMAT_VARIABLE, readableLine, withPriority } from './journal.ts';
 import type { LogFields, LogLevel, Logger } from './log.ts';
 import type { RecentLines } from './recent-lines.ts';
 
@@ -42,9 +42,10 @@ class PinoAdapter implements Logger {
 export function createLogger(level: LogLevel, fields: LogFields = {}, recent?: RecentLines): Logger {
   const output = destination(STDOUT);
   const hasPriorities = isJournal(STDOUT);
+  const isText = process.env[JOURNAL_FORMAT_VARIABLE] === 'text';
   const write = (line: string): void => {
     recent?.add(line);
-    output.write(hasPriorities ? withPriority(line) : line);
+    output.write(hasPriorities ? withPriority(line, isText ? readableLine(line) : line) : line);
   };
   const instance = pino(
     {

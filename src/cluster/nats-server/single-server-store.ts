@@ -59,7 +59,7 @@ export async function carryOverSingleServer(plan: CarryOverPlan, runtime: Runtim
   const store = natsStoreOf(plan.directory);
   if (natsNodes(settings.config).length === 1 || !isSingleServerStore(store)) return;
   if (node.storage === undefined) throw refusal('this node has no [[storage]] entry, and so no view');
-  runtime.logger.warn('the cluster grows from one NATS server to several: carrying the metadata over');
+  runtime.logger.info('the cluster grows from one NATS server to several: carrying the metadata over');
   const { view, restoreMarker, maintenanceFile } = dataDirectoryOf(settings.basePath, node.id);
   await completeView(plan, view, runtime);
   await replaceFile(restoreMarker, CARRIED_OVER, PRIVATE_MODE);
@@ -67,7 +67,7 @@ export async function carryOverSingleServer(plan: CarryOverPlan, runtime: Runtim
   const { MaintenanceState, NEXT_STREAM } = await import('../../objects/maintenance/maintenance-state.ts');
   await (await MaintenanceState.open(maintenanceFile, runtime.logger)).update({ stream: NEXT_STREAM });
   const aside = await moveAside(store, runtime.clock);
-  runtime.logger.warn('the store of the single NATS server was moved aside', { aside });
+  runtime.logger.info('the store of the single NATS server was moved aside', { aside });
 }
 
 /** After a crash the view lacks the last acknowledged commits. */

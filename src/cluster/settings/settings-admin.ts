@@ -80,7 +80,7 @@ class SettingsAdmin {
     if (changed) {
       if (value !== undefined) this.#requireStorable();
       await this.#store(key, value);
-      logger.warn('an operator changed a setting of the cluster', { key, value: value ?? '(unset)' });
+      logger.info('an operator changed a setting of the cluster', { key, value: value ?? '(unset)' });
     }
     return { changed, ...(isFirstRecord && { stored_layout: true }), ...(await this.#overview(key)) };
   }

@@ -224,7 +224,7 @@ export class ClusterTime extends Timeline {
     this.choose(0);
     this.confirm(wallMs - monotonicMs);
     [this.#isSteady, this.isBacked, this.#othersOriginMs] = [true, true, undefined];
-    logger.warn('an operator confirmed the clock', { confirmed: new Date(wallMs).toISOString() });
+    logger.info('an operator confirmed the clock', { confirmed: new Date(wallMs).toISOString() });
     await this.#save();
   }
 

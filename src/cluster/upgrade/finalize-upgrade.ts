@@ -25,7 +25,7 @@ export async function finalizeUpgrade(parts: FinalizeParts): Promise<ReplyOf<'Ad
   const changed = metadata.members.clusterVersion < CLUSTER_VERSION;
   if (changed) await requireUpgradedNodes(parts, starts);
   await metadata.version.finalize();
-  if (changed) logger.warn('an operator finalized the upgrade', { clusterVersion: CLUSTER_VERSION });
+  if (changed) logger.info('an operator finalized the upgrade', { clusterVersion: CLUSTER_VERSION });
   return { cluster_version: CLUSTER_VERSION, changed };
 }
 

@@ -92,7 +92,7 @@ export class Accounts {
         throw new S3Error('NoSuchEntity', `There is no account ${account}. See "predastore account list".`);
       return withoutAccount(names, account);
     });
-    this.#runtime.logger.warn('an account was deleted', { account, name: entry.name });
+    this.#runtime.logger.info('an account was deleted', { account, name: entry.name });
     return entry;
   }
 

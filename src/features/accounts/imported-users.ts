@@ -107,7 +107,7 @@ export class ImportedUsers {
       : this.#import(found, wanted, request));
     if (!isDryRun && wanted?.is_active !== true) await this.#completeSuspension(found);
     if (!isDryRun && ['created', 'updated'].includes(reply.outcome))
-      this.#parts.logger.warn('an operator imported a user', { account, id: found.id, ...reply });
+      this.#parts.logger.info('an operator imported a user', { account, id: found.id, ...reply });
     return reply;
   }
 

@@ -62,7 +62,7 @@ export class UserRemoval {
 
   async deleteRecord({ id, name, account, created }: AccessKeyRecord): Promise<void> {
     await this.#tables.accessKeys.change(id, (stored) => (stored.created === created ? undefined : stored));
-    this.#logger.warn('a user was removed', { name, account });
+    this.#logger.info('a user was removed', { name, account });
   }
 
   /** Whether the user of an imported key was removed here, or the parent in its `name`. From the view. */

@@ -78,7 +78,7 @@ export class KeyDeletion {
           deletes: after.deletes,
         });
       if (after?.state !== 'deleted') continue;
-      logger.warn('A KMS key was deleted', { id });
+      logger.info('A KMS key was deleted', { id });
       await keys.purgeHistory(id);
     }
     this.observe();

@@ -193,7 +193,7 @@ export class KmsKeys implements KmsSecrets, KeyService, SecretSource {
     const changed = await this.#parts.keys.change(found.id, (before) => this.#changed(before, request, next));
     if (changed === undefined) throw invalidRequest(`there is no key ${found.id}`);
     this.#deletion.observe();
-    this.#parts.logger.warn('A KMS key was changed', { id: found.id, action, state: changed.state });
+    this.#parts.logger.info('A KMS key was changed', { id: found.id, action, state: changed.state });
     return changed;
   }
 
@@ -261,7 +261,7 @@ export class KmsKeys implements KmsSecrets, KeyService, SecretSource {
     const id = uuidOf(this.#parts.random.bytes(UUID_BYTES));
     const record = await this.#newRecord({ id, account, alias, description, ...(guard && { guard }) });
     if (!(await this.#parts.keys.add(record))) throw invalidRequest(`there is a key ${id} already`);
-    this.#parts.logger.warn('A KMS key was created', { id, account, alias });
+    this.#parts.logger.info('A KMS key was created', { id, account, alias });
     return record;
   }
 

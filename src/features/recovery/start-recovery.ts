@@ -66,7 +66,7 @@ async function onUploads(
   if (uploads === undefined) return { refusal: 'no recovery is provisional' };
   const refusal = await (action === 'complete' ? uploads.complete(upload, force) : uploads.abort(upload));
   if (refusal !== undefined) return { refusal };
-  logger.warn('the operator has ended a reopened upload', { action, ...upload });
+  logger.info('the operator has ended a reopened upload', { action, ...upload });
   return {};
 }
 
@@ -78,7 +78,7 @@ async function accept(node: FeatureContext, { force = false }: Request, logger: 
         '"predastore recovery status" lists them. Complete or abort them first, or add --keep-uploads.',
     );
   await node.recovery.accept();
-  if (recovery) logger.warn('the operator has accepted the recovery', { since: recovery.since });
+  if (recovery) logger.info('the operator has accepted the recovery', { since: recovery.since });
 }
 
 function stateOf(recovery: ProvisionalRecovery | undefined): Reply {

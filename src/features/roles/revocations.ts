@@ -125,7 +125,7 @@ export class Revocations {
     const found = schedules.viewedAll().filter((one) => revokedIfOf(holders, one) !== one);
     for (const { account, name } of found) {
       await schedules.change(account, name, (before) => revokedIfOf(holders, before));
-      this.#logger.warn('a snapshot schedule was revoked with its creator', { account, schedule: name });
+      this.#logger.info('a snapshot schedule was revoked with its creator', { account, schedule: name });
     }
     return found.map(({ account, name }) => `${account}/${name}`);
   }
@@ -139,7 +139,7 @@ export class Revocations {
     }
     const outcome = await this.#tables.revokedSessions.add(id);
     if (outcome === 'full') throw tableFull();
-    this.#logger.warn('a session was revoked', { id });
+    this.#logger.info('a session was revoked', { id });
     await this.revokeCreatedBy(id);
     return { already_revoked: outcome === 'present' };
   }
@@ -170,7 +170,7 @@ export class Revocations {
     await endSessions();
     const users = keys.filter(({ derived }) => derived === undefined).map(({ id }) => id);
     const stopped = [...(await this.#stopSchedules(holders)), ...(await this.#endUsers(users))];
-    this.#logger.warn('the sessions of a subject were revoked', { provider, subject });
+    this.#logger.info('the sessions of a subject were revoked', { provider, subject });
     return {
       already_revoked: false,
       revoked_keys: keys.length,
@@ -196,7 +196,7 @@ export class Revocations {
     const { accessKeys } = this.#tables;
     const revoked = await revokeDescendants(accessKeys, () => select(accessKeys.list()));
     for (const { id, account } of revoked)
-      this.#logger.warn('an access key was revoked with its creator', { id, account, ...fields });
+      this.#logger.info('an access key was revoked with its creator', { id, account, ...fields });
     return revoked;
   }
 }

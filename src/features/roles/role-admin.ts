@@ -75,7 +75,7 @@ export class RoleAdmin {
         throw invalidRequest(`The cluster has ${ROLES_MAX} roles, which is the limit. Delete one first.`);
       return role;
     });
-    logger.warn('a role was created', { arn: roleArn(role) });
+    logger.info('a role was created', { arn: roleArn(role) });
     return this.#describe(role);
   };
 
@@ -138,7 +138,7 @@ export class RoleAdmin {
       return after;
     });
     if (result === undefined) throw invalidRequest(`There is no role ${name} in account ${account}.`);
-    this.#parts.logger.warn(event, { arn: roleArn(result) });
+    this.#parts.logger.info(event, { arn: roleArn(result) });
     return this.#describe(result);
   }
 

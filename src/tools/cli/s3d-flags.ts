@@ -5,6 +5,7 @@
 // NODE), and then to the variables of Spinifex's systemd unit.
 
 import { nearestWord } from '../../base/core/nearest-word.ts';
+import { JOURNAL_FORMAT_VARIABLE } from '../../base/platform/journal.ts';
 import { namesOf, parseOptions, suggest, misuse, type Flags, type FlagsOf, type Options } from './command.ts';
 import { SETUP_VARIABLES } from './container/variable-names.ts';
 import { columns, commandList } from './help.ts';
@@ -160,7 +161,11 @@ export const PUBLIC_ENDPOINT_VARIABLE = 'PREDASTORE_PUBLIC_ENDPOINT';
 
 /** The names of all variables that stand for a flag or a setting. */
 export function settingVariables(): readonly string[] {
-  return [...(namesOf(S3D_OPTIONS) as Flag[]).flatMap(variablesOf), PUBLIC_ENDPOINT_VARIABLE];
+  return [
+    ...(namesOf(S3D_OPTIONS) as Flag[]).flatMap(variablesOf),
+    PUBLIC_ENDPOINT_VARIABLE,
+    JOURNAL_FORMAT_VARIABLE,
+  ];
 }
 
 /** One sentence for each variable that looks like a setting of `s3d` and is none. */

@@ -4,21 +4,15 @@
 // characters, so they could clear the screen or forge lines. Callers therefore pass lines, and a line break
 // inside one counts as data. A pipe or a file receives the text unchanged.
 
+import { escapedControls } from '../../base/core/text.ts';
+
 type Stream = Pick<NodeJS.WriteStream, 'isTTY'>;
 
-/** C0 and C1 controls, DEL, the characters that reorder text, and Unicode's line and paragraph separators. */
-const INTERPRETED = /[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu;
-const SHORT_ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' };
 const ERASE_LINE = '\r\u001b[2K';
 const CLEAR_SCREEN = '\u001b[H\u001b[J';
 
-/** The escapes are those of JSON, so a line of a JSON document keeps its value. */
 export function escapedFor(stream: Stream, line: string): string {
-  if (!stream.isTTY) return line;
-  return line.replace(
-    INTERPRETED,
-    (character) => SHORT_ESCAPES[character] ?? `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
+  return stream.isTTY ? escapedControls(line) : line;
 }
 
 /** The lines as one text that ends with a line break. */

@@ -102,7 +102,7 @@ export class DiskHistories {
   accept(): void {
     for (const disk of this.#parts.disks()) {
       if (disk.checked?.holdReason === undefined) continue;
-      this.#parts.logger.warn('the hold of a disk was ended by the operator', { disk: disk.id });
+      this.#parts.logger.info('the hold of a disk was ended by the operator', { disk: disk.id });
       disk.checked = { ...disk.checked, holdReason: undefined };
       this.#parts.onReleased();
     }

@@ -78,7 +78,7 @@ export async function admitMachine(
   }
   const node = nodeId(idIn(await tokens.change(claim)));
   const current = await layout.change(withAutomaticMembers);
-  logger.warn('a machine has used a join token and receives the keys', { tokenId, member: node, host });
+  logger.info('a machine has used a join token and receives the keys', { tokenId, member: node, host });
   // Weight and domain go into the ring. In the file they would become outdated by `predastore node set`.
   const own = { ...draft, id: node, weight: undefined, domain: undefined };
   const configFile = encodedFile(NODE_FILES.config, nodeConfigText(shared.settings, own));

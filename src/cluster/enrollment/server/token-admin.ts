@@ -45,7 +45,7 @@ export async function createToken(
   await tokens.change((record) =>
     withToken(record, { ...token, createdMs: time.latestMs() }, time.earliestMs()),
   );
-  logger.warn('a join token was created', { tokenId: id, uses, expires: timeText(expiresMs) });
+  logger.info('a join token was created', { tokenId: id, uses, expires: timeText(expiresMs) });
   return { endpoints };
 }
 
@@ -61,7 +61,7 @@ export async function revokeToken(
   const record = await tokens.change((before) => withRevoked(before, id, time.latestMs()));
   const token = record.tokens.find((one) => one.id === id);
   if (token === undefined) return {};
-  logger.warn('a join token was revoked', { tokenId: id });
+  logger.info('a join token was revoked', { tokenId: id });
   return { token: reportOf(token, time.latestMs()) };
 }
 

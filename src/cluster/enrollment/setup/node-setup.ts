@@ -14,6 +14,7 @@ import { writeRecoveryRequest, type RecoveryRequest } from '../../node-recovery/
 import type { ClusterRecord } from '../../../contracts/cluster-record.ts';
 import { fields, flag, mapOf, text, type TypeOf } from '../../../contracts/stored-fields.ts';
 import { present } from '../../../base/core/assert.ts';
+import { JOURNAL_FORMAT_VARIABLE } from '../../../base/platform/journal.ts';
 import { configRefusal, messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { dataDirectoryOf, NODE_DIRECTORY } from '../../../storage/data-directory/data-directory.ts';
@@ -177,12 +178,14 @@ export class NodeSetup {
 
   /** Keeps the other lines and the mode of a file that the operator has prepared. */
   async #writeEnvironment(id: NodeId, hasClusterKey: boolean): Promise<void> {
+    const prepared = readEnvironment(this.plan.configDirectory);
     const own: Readonly<Record<string, string | undefined>> = {
       PREDASTORE_NODE: String(id),
       PREDASTORE_BASE_PATH: this.plan.dataDirectory,
       PREDASTORE_CLUSTER_KEY_FILE: hasClusterKey ? this.path(NODE_FILES.clusterKey) : undefined,
+      [JOURNAL_FORMAT_VARIABLE]: parseEnvironment(prepared)[JOURNAL_FORMAT_VARIABLE] ?? 'text',
     };
-    const kept = readEnvironment(this.plan.configDirectory)
+    const kept = prepared
       .split('\n')
       .filter((line) => line !== '' && !Object.keys(parseEnvironment(line)).some((name) => name in own));
     const added = Object.entries(own).flatMap(([name, value]) =>

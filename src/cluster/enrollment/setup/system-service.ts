@@ -125,12 +125,12 @@ export class SystemdUnit {
   }
 
   /** The last lines that the node has logged; empty if the journal cannot be read. */
-  async logTail(lines = 5): Promise<string> {
+  async logTail(lines = 5, format: 'cat' | 'short-iso-precise' = 'cat'): Promise<string> {
     const { ok, output } = await this.#system.run(
       'journalctl',
       '--identifier=predastore',
       `--lines=${lines}`,
-      '--output=cat',
+      `--output=${format}`,
     );
     return ok ? output : '';
   }

@@ -90,7 +90,7 @@ class BucketDeletion {
   async #deleteSnapshots(account: string, attempt: Attempt): Promise<void> {
     const count = await deleteSnapshotsOf(this.#parts, account, attempt);
     if (count > 0)
-      this.#removal.logger.warn('deleted snapshots and schedules of a terminating account', {
+      this.#removal.logger.info('deleted snapshots and schedules of a terminating account', {
         account,
         count,
       });
@@ -100,10 +100,10 @@ class BucketDeletion {
     const { name, account } = bucket;
     if (attempt.isOver()) throw notEmpty(name, UNFINISHED);
     if ((await changeBucket(this.#parts, bucket, madePrivate)) === 'changed')
-      this.#removal.logger.warn('made a bucket of a terminating account private', { account, bucket: name });
+      this.#removal.logger.info('made a bucket of a terminating account private', { account, bucket: name });
     const { removed: count, hasLocked } = await this.#emptier.empty(bucket, attempt);
     if (count > 0)
-      this.#removal.logger.warn('deleted versions of a terminating account', {
+      this.#removal.logger.info('deleted versions of a terminating account', {
         account,
         bucket: name,
         count,

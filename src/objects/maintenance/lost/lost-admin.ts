@@ -51,7 +51,7 @@ export async function discardLost(
     const outcome = await discardRecord({ metadata, random, condition }, holder, bucket);
     if (outcome.kind === 'conflict')
       return { ...object, outcome: 'kept', reason: 'it changed or its check expired; try again' };
-    logger.warn('an operator discarded a lost object', object);
+    logger.info('an operator discarded a lost object', object);
     return { ...object, outcome: 'discarded' };
   };
   const objects: Discarded[] = [];

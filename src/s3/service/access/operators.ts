@@ -88,7 +88,7 @@ export function gatewayOperatorCheck(parts: OperatorParts, logger: Logger) {
     if (may && CHANGES.has(operation)) {
       const { principalArn, origin } = context;
       const caller = { operation, principal: principalArn, from: origin?.sourceIp };
-      logger.warn('an operator requested an administrative change over HTTP', caller);
+      logger.info('an operator requested an administrative change over HTTP', caller);
     }
     return may;
   };

@@ -11,6 +11,7 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { isPredastoreError, messageOf } from '../../../base/core/errors.ts';
+import { JOURNAL_FORMAT_VARIABLE } from '../../../base/platform/journal.ts';
 import { nodeId, type NodeId } from '../../../base/core/ids.ts';
 import { PRIVATE_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
@@ -69,7 +70,12 @@ const DISK_ENTRIES = [
   ...[SEGMENTS_DIRECTORY, INDEX_DIRECTORY, KEYS_DIRECTORY, STATE_FILE],
   ...[PROBE_FILE, MIRROR_FILE, DESCRIPTION_FILE, LABEL_FILE],
 ];
-const SETUP_VARIABLES = ['PREDASTORE_NODE', 'PREDASTORE_BASE_PATH', 'PREDASTORE_CLUSTER_KEY_FILE'];
+const SETUP_VARIABLES = [
+  'PREDASTORE_NODE',
+  'PREDASTORE_BASE_PATH',
+  'PREDASTORE_CLUSTER_KEY_FILE',
+  JOURNAL_FORMAT_VARIABLE,
+];
 /** In the configuration directory. Each line is the name of a file there that is to be deleted. */
 const MARKER_FILE = 'reset.unfinished';
 

@@ -129,7 +129,9 @@ async function secretsInFile(file: string): Promise<readonly string[]> {
 
 async function journalOf({ directory, basePath }: InstalledNode): Promise<string | undefined> {
   if (directory !== SYSTEM_DIRECTORIES.config) return undefined;
-  return (await findSystemService(thisSystem, basePath)).unit?.logTail(JOURNAL_LINES_MAX);
+  const { unit } = await findSystemService(thisSystem, basePath);
+  // Lines of text have no time of their own.
+  return unit?.logTail(JOURNAL_LINES_MAX, 'short-iso-precise');
 }
 
 async function addConfiguration(bundle: Bundle, input: BundleInput): Promise<void> {

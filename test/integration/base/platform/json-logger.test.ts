@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from '@jest/globals';
+import { withoutSecrets } from '../../../../src/features/diagnostics/redact.ts';
 
 test('log lines keep an object key, and drop key material and secrets', () => {
   const module = new URL('../../../../dist/src/base/platform/json-logger.js', import.meta.url);
@@ -27,4 +28,31 @@ test.each([
   const command = `JOURNAL_STREAM=${stream} exec "$0" --input-type=module -e "$1"`;
   const output = execFileSync('bash', ['-c', command, process.execPath, script], { encoding: 'utf8' });
   expect(output.match(/^.*?(?=\{)/gm)).toEqual(prefixes);
+});
+
+function warningAsText(message, fields, stream = '$(stat -L -c %d:%i /proc/$$/fd/1)') {
+  const module = new URL('../../../../dist/src/base/platform/json-logger.js', import.meta.url);
+  const script = `(await import('${module.href}')).createLogger('info').warn(...${JSON.stringify([message, fields])})`;
+  const command = `PREDASTORE_JOURNAL_FORMAT=text JOURNAL_STREAM=${stream} exec "$0" --input-type=module -e "$1"`;
+  return execFileSync('bash', ['-c', command, process.execPath, script], { encoding: 'utf8' });
+}
+
+test('the journal of a new installation gets text, and a file still gets JSON', () => {
+  const fields = { node: 1, key: 'a/b.jpg', reason: 'no room', token: 't' };
+  expect(warningAsText('it failed', fields)).toBe('<4>WARN it failed  node=1 key=a/b.jpg reason="no room"\n');
+  expect(JSON.parse(warningAsText('it failed', fields, '1:1'))).toMatchObject({ level: 40 });
+});
+
+test('no text can begin a line of the journal, or control a terminal', () => {
+  const forged = 'x\n<3>ERROR\r\0\u001b[2J\u0085\u2028\u202e';
+  expect(warningAsText(forged, { [forged]: forged, list: [forged] })).toMatch(/^[ -~]+\n$/);
+  expect(Buffer.byteLength(warningAsText('long', { key: '€'.repeat(20_000) }))).toBeLessThan(48 * 1024);
+});
+
+test('a support bundle finds the secrets in a line of text', () => {
+  const secret = 'with "quotes" and \\';
+  const line = warningAsText(secret, { reason: secret, url: 'https://me:word@host/path', node: 1 });
+  expect(withoutSecrets(line, [secret])).toBe(
+    '<4>WARN [redacted]  reason="[redacted]" url=https://[redacted]@host/[redacted] node=1\n',
+  );
 });

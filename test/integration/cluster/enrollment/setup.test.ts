@@ -119,7 +119,15 @@ describe('the directories of a new node', () => {
     expect(readInstalledNode(nested.configDirectory)).toMatchObject({
       id: 1,
       basePath: plan.dataDirectory,
-      variables: { PREDASTORE_LOG_LEVEL: 'debug' },
+      variables: { PREDASTORE_LOG_LEVEL: 'debug', PREDASTORE_JOURNAL_FORMAT: 'text' },
+    });
+  });
+
+  test('keep the format of the journal that the operator has chosen', async () => {
+    await put(join(plan.configDirectory, 'environment'), 'PREDASTORE_JOURNAL_FORMAT=json\n');
+    await written({});
+    expect(readInstalledNode(plan.configDirectory).variables).toMatchObject({
+      PREDASTORE_JOURNAL_FORMAT: 'json',
     });
   });
 
