@@ -1,7 +1,10 @@
-// Generates the lists of settings, metrics and operations in docs/. Each is between two marks in its page.
+// Generates the lists of settings, metrics, findings and operations in docs/, each between two marks.
 
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { FINDING_KINDS } from '../../src/cluster/health/findings.ts';
+import '../../src/cluster/health/verdict.ts';
+import { SEVERITIES } from '../../src/contracts/findings.ts';
 import type { Options, Settings } from '../../src/contracts/config/schema.ts';
 import { SETTINGS } from '../../src/contracts/config/settings/config-file.ts';
 import { operationNames, operations } from '../../src/contracts/operations.ts';
@@ -13,6 +16,7 @@ export async function renderPages(root: string): Promise<ReadonlyMap<string, str
     'docs/reference/configuration.md': { settings: settingLists(own) },
     'docs/reference/go-settings.md': { settings: settingLists({ host, meta }) },
     'docs/reference/metrics.md': { metrics: await metricList(root) },
+    'docs/reference/troubleshooting.md': { findings: findingLists() },
     'docs/reference/s3-compatibility.md': { operations: operationLists() },
   };
   const pages = Object.entries(parts).map(async ([file, texts]): Promise<[string, string]> => {
@@ -82,6 +86,17 @@ function operationLists(): string {
       : [`**${name}**: ${support.remark}.`];
   });
   return `${wrapped(`Supported: ${plain.join(', ')}.`)}\n\nSupported, with remarks:\n\n${list(remarks)}`;
+}
+
+function findingLists(): string {
+  const lists = SEVERITIES.map((severity) => {
+    const items = [...FINDING_KINDS]
+      .filter(([, kind]) => kind.severity === severity)
+      .map(([code, { meaning, remedy }]) => `\`${code}\`: ${meaning} ${remedy}`)
+      .map((item) => item.replace(/"((?:predastore|systemctl) [^"]+)"|(\[\w+\]|--tls-\w+)/g, '`$1$2`'));
+    return `### Severity \`${severity}\`\n\n${list(items.sort())}`;
+  });
+  return lists.join('\n');
 }
 
 const METRIC = /\.(counter|gauge|histogram)\(\s*'([a-z0-9_]+)',\s*(['"])((?:\\.|(?!\3).)*)\3/g;

@@ -72,6 +72,7 @@ export interface StatusSources {
   readonly certificate: Pick<ServedCertificate, 'expiresMs'> | undefined;
   /** Absent unless the node is a `[[host]]` with a meta node. */
   readonly statusPort?: { readonly problem: string | undefined } | undefined;
+  readonly pressure?: () => string | undefined;
   readonly traffic?: { readonly earlierNodes: readonly NodeId[] };
 }
 
@@ -122,7 +123,7 @@ export async function adminStatusOf(
     ...sources.features?.status(),
     ...statusPortOf(sources),
     ...conflictsOf(sources),
-    ...problemsOf(status, metadata.viewProblem),
+    ...problemsOf(status, sources),
     ...paceOf(status, sources),
     ...certificateOf(sources),
     ...clockOf(sources.time),
@@ -170,8 +171,12 @@ function withReplicaProblem(
   return { ...status, replicaProblem, ...corrected };
 }
 
-function problemsOf({ replicaProblem, commitProblem }: MemberStatus, viewProblem?: string): StatusFields {
+function problemsOf(status: MemberStatus, sources: StatusSources): StatusFields {
+  const { replicaProblem, commitProblem, isViewDamaged, isViewContested } = status;
+  const [{ viewProblem }, pressure] = [sources.metadata, sources.pressure?.()];
   return {
+    ...(pressure !== undefined && { pressure }),
+    ...((isViewDamaged || isViewContested) && { view_damaged: true }),
     ...(viewProblem !== undefined && { view_problem: viewProblem }),
     ...(replicaProblem !== undefined && { metadata_replica_problem: replicaProblem.slice(0, REASON_MAX) }),
     ...(commitProblem !== undefined && { commit_problem: commitProblem.slice(0, REASON_MAX) }),

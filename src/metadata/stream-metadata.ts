@@ -95,6 +95,8 @@ export interface PlaneStatus {
   readonly fenceReason: string;
   /** The view is corrupt or differs from the majority, and has not been replaced yet. */
   readonly isViewDamaged: boolean;
+  /** The views differ, and none has a majority. */
+  readonly isViewContested: boolean;
   readonly durability: Durability;
   /** Whether the stream answered just now. */
   readonly reachable: boolean;
@@ -496,6 +498,7 @@ export class StreamMetadata {
       fenced: trust.fenced,
       fenceReason: view.fence,
       isViewDamaged: view.damage !== undefined,
+      isViewContested: this.#parts.comparison.standing === 'contested',
       durability,
       reachable,
       isStreamGone: this.#isStreamGone(),

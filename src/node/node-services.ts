@@ -308,7 +308,7 @@ export class NodeServices {
     const reported = { ...sources, layoutLag, load, members, features, reencoding: reencoding.status };
     const watched = { layout, ring, membership, shards };
     const pace = await this.#parts.run('pace', () => startPaceReport(watched, metadata, this.#runtime));
-    const reports = await this.#startReports(ring, { ...reported, pace });
+    const reports = await this.#startReports(ring, { ...reported, pace }, gateways);
     const peers = await this.#parts.run('peer watch', () => startPeerWatch(watched, this.#runtime));
     const reach = { config, ring, peers };
     const logger = this.#runtime.logger.child({ part: 'ring' });
@@ -362,15 +362,20 @@ export class NodeServices {
   }
 
   /** The answers to `s3.admin.status` and `s3.admin.health`. */
-  async #startReports(ring: ClusterRing, sources: StatusSources): Promise<NodeReports> {
+  async #startReports(
+    ring: ClusterRing,
+    sources: StatusSources,
+    gateways?: StorageParts['gateways'],
+  ): Promise<NodeReports> {
     const { config, metadata } = sources;
     const monitor = await this.#parts.run('health monitor', () =>
-      startHealthMonitor({ config, statuses: this.statuses, metadata, ring }, this.#runtime),
+      startHealthMonitor({ config, statuses: this.statuses, metadata, ring, gateways }, this.#runtime),
     );
     const { time, gate } = this;
+    const { pressure } = this.#resources.load;
     await this.#parts.run('hold reports', () => startHoldReports(gate, this.#runtime));
     return {
-      adminStatus: () => adminStatusOf({ ...sources, time, gate, traffic: this.#traffic }),
+      adminStatus: () => adminStatusOf({ ...sources, time, gate, pressure, traffic: this.#traffic }),
       adminHealth: () => monitor.health(),
     };
   }

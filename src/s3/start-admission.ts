@@ -22,6 +22,8 @@ export interface RunningAdmission {
   /** For the transport, whose load limits the transfers that are admitted. */
   readonly links: LinkLoad;
   readonly readCache: FragmentCache;
+  /** Why the node refuses new requests, if it does. */
+  readonly pressure: () => string | undefined;
   /** Adds the load of this node to what `others` says about its readiness. */
   readiness(others: () => Promise<Readiness>): Promise<Readiness>;
   /** Calls `listener` whenever the main thread collects its garbage, so that other threads can follow. */
@@ -77,6 +79,7 @@ export function startAdmission(config: Config, { clock, logger, metrics }: Runti
     admission,
     links,
     readCache,
+    pressure: watch.reason,
     readiness: async (others) => {
       const pressure = watch.reason();
       if (pressure !== undefined) return { ready: false, reason: `under pressure: ${pressure}` };

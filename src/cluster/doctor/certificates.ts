@@ -13,7 +13,7 @@ import { failed, ok, unknown, warning, type Check } from './check.ts';
 
 /** A node renews its own certificate 30 days before the end, as ACME clients usually do. */
 const EXPIRY_WARNING_MS = 21 * DAY_MS;
-const RENEW =
+export const RENEW =
   'Replace the files of --tls-cert and --tls-key. A running node renews a certificate that it issued.';
 
 export interface CertificatePlan {

@@ -10,6 +10,7 @@ import { roomStateOf, type DiskRoom } from '../../storage/placement/pool-space.t
 import { activeDisksOf, type ReportingNode } from '../../storage/placement/reported-space.ts';
 import { capacityOf, hasBrokenDisk, takersOf } from './capacity.ts';
 import { disksOf, roomAdvice } from './deleted-space.ts';
+import { declareFindings, general, type Detection } from './findings.ts';
 import { counted } from './phrases.ts';
 import type { NodeObservation } from './shard-state.ts';
 
@@ -17,6 +18,27 @@ type Status = ReplyOf<'AdminStatus'>;
 type ClassStatus = NonNullable<Status['storage_classes']>[number];
 export type ClassHealth = NonNullable<ReplyOf<'AdminHealth'>['storage_classes']>[number];
 type Tolerance = Pick<ClassHealth, 'failures_tolerated' | 'failures_tolerated_max'>;
+
+const finding = declareFindings({
+  'class-full': {
+    severity: 'critical',
+    meaning: 'A storage class refuses writes until you add a disk or delete objects.',
+    remedy: 'You can also store new objects in another class.',
+    check: 'disks',
+  },
+  'class-lacks-disks': {
+    severity: 'critical',
+    meaning: 'A storage class has fewer working disks than its code has shards.',
+    remedy: 'Replace any disk that has failed.',
+    check: 'disks',
+  },
+  'class-overflowing': {
+    severity: 'warning',
+    meaning: 'A storage class is full, and its new objects go to other disks.',
+    remedy: 'The objects move to the class once you have made room.',
+    check: 'disks',
+  },
+});
 
 export interface ClassObservations {
   /** The nodes that may hold shards. */
@@ -148,15 +170,17 @@ function forWrites(status: Status, shardsPerNode: number): Status {
 }
 
 /** What is wrong with a class, and the remedy. */
-export function classFaultsOf(one: ClassHealth, nodes: readonly NodeObservation[]): readonly string[] {
+export function classFaultsOf(one: ClassHealth, nodes: readonly NodeObservation[]): readonly Detection[] {
   const { name, underprotected_objects: weak } = one;
   if (weak === undefined) return diskFaultsOf(one, nodes);
   const fault = `Storage class ${name} has ${counted(weak, 'object')} with less parity than its code. The nodes restore it in the background, unless moves are paused or the class lacks room or disks.`;
-  return [fault, ...diskFaultsOf(one, nodes)];
+  return [general('catching-up', [], fault), ...diskFaultsOf(one, nodes)];
 }
 
-function diskFaultsOf(one: ClassHealth, nodes: readonly NodeObservation[]): readonly string[] {
+function diskFaultsOf(one: ClassHealth, nodes: readonly NodeObservation[]): readonly Detection[] {
   const { name, state, disk_kind: kind, data_shards: k, parity_shards: m, write_floor: floor } = one;
+  // The verdict names the nodes that are down.
+  if (state === 'ok' || state === 'nodes-down') return [];
   const disks = kind === undefined ? 'disk' : `${kind} disk`;
   const add = `"predastore disk add PATH${kind === undefined ? '' : ` --kind ${kind}`}"`;
   // A node that was recovered without a surviving disk no longer knows the kind of its first one.
@@ -166,25 +190,19 @@ function diskFaultsOf(one: ClassHealth, nodes: readonly NodeObservation[]): read
       : ` A disk without a kind counts after "predastore disk set DISK --kind ${kind}".`;
   const own = disksOf(nodes).filter((disk) => kind === undefined || disk.kind === kind);
   const makeRoom = `${roomAdvice(own)} For more room, add a disk with ${add}.`;
-  return {
-    ok: [],
-    // The verdict names the nodes.
-    'nodes-down': [],
-    full: [`Storage class ${name} is full: its writes are refused. ${makeRoom}`],
-    overflowing: [
-      `Storage class ${name} is full, and its new objects are stored like ${one.overflow ?? ''} until it has room. ${makeRoom}`,
-    ],
-    'lacks-disks': [
-      `Storage class ${name} lacks disks: its code ${k}+${m} needs ${counted(k + m, `working ${disks}`)}, and writes fail with fewer than ${floor}. Replace the failed disks, or add some with ${add}.${naming}`,
-    ],
-  }[state];
+  const texts = {
+    full: `is full: its writes are refused. ${makeRoom}`,
+    overflowing: `is full, and its new objects are stored like ${one.overflow ?? ''} until it has room. ${makeRoom}`,
+    'lacks-disks': `lacks disks: its code ${k}+${m} needs ${counted(k + m, `working ${disks}`)}, and writes fail with fewer than ${floor}. Add disks with ${add}.${naming}`,
+  };
+  return [finding(`class-${state}`, [], `Storage class ${name} ${texts[state]}`)];
 }
 
 /** Names the classes that limit the verdict, if others tolerate more. */
-export function weakestClassLimits(classes: readonly ClassHealth[]): readonly string[] {
+export function weakestClassLimits(classes: readonly ClassHealth[]): readonly Detection[] {
   const counts = classes.map(({ failures_tolerated_max: count = Infinity }) => count);
   const least = Math.min(...counts);
   if (counts.every((count) => count === least)) return [];
   const names = classes.filter((_, at) => counts[at] === least).map(({ name }) => name);
-  return [`The verdict is that of the weakest storage class: ${names.join(', ')}.`];
+  return [general('layout', [], `The verdict is that of the weakest storage class: ${names.join(', ')}.`)];
 }

@@ -41,9 +41,14 @@ export function deletedSpaceSentences(disks: readonly Disk[]): readonly string[]
   ];
 }
 
+/** The bytes that become free without an operator. */
+export function returningBytes(disk: Disk): number {
+  return inGrace(disk) + freeable(disk);
+}
+
 /** The full disks that will take shards again without an operator. */
 export function recoveringDisks(disks: readonly Disk[]): readonly Disk[] {
-  return disks.filter((disk) => isRelievedBy((one) => inGrace(one) + freeable(one), disk, disks));
+  return disks.filter((disk) => isRelievedBy(returningBytes, disk, disks));
 }
 
 /** What makes room on the full ones of these disks, other than another disk, as sentences. */

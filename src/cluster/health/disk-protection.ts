@@ -1,30 +1,74 @@
-// Says what the disks of the nodes mean for the verdict: which are held, and how many may fail where the
-// metadata depends on mirrors (disks/mirror/).
+// Says what the disks of the nodes mean for the verdict: which have failed or are held, and how many may
+// fail where the metadata depends on mirrors (disks/mirror/).
 
 import { sumOf } from '../../base/core/amounts.ts';
 import { HOLD_REMEDY } from '../../contracts/disk-status.ts';
+import { declareFindings, detected, general, type Detection } from './findings.ts';
 import { counted, nodeList } from './phrases.ts';
 import type { NodeObservation, ShardState } from './shard-state.ts';
 
 type Members = readonly { readonly node: number; readonly address: string }[];
 
-/** Faults that need an operator, but do not delay a restart. */
-export function protectionFaultsOf({ id, status }: NodeObservation): readonly string[] {
-  const faults = (status?.disks ?? []).flatMap(({ disk, held }) =>
-    held === undefined
-      ? []
-      : `Disk ${disk} of node ${id} is held, and nothing is deleted from it: ${held}. ${HOLD_REMEDY}.`,
+const finding = declareFindings({
+  'disk-failed': {
+    severity: 'critical',
+    meaning: 'A disk is missing, returns errors or is read-only.',
+    remedy: '"predastore disk list" shows when it is active again, after you have repaired or replaced it.',
+    check: 'disks',
+  },
+  'disk-refuses-writes': {
+    severity: 'critical',
+    meaning: 'A disk with free bytes refuses writes, for example because of a quota or permissions.',
+    remedy: 'The node uses the disk again once you have removed the cause.',
+    check: 'disks',
+  },
+  'disk-held': {
+    severity: 'critical',
+    meaning: 'A disk has objects that the metadata has forgotten.',
+    remedy: `${HOLD_REMEDY}.`,
+    check: 'disks',
+  },
+  'mirror-failed': {
+    severity: 'critical',
+    meaning: 'A node cannot copy its metadata to another of its disks.',
+    remedy: 'Free space on that disk, or replace it.',
+    check: 'disks',
+  },
+  'drain-stalled': {
+    severity: 'advice',
+    meaning: 'Shards cannot leave a disk that is being drained.',
+    remedy: 'Keep the disk until it is empty.',
+    check: 'disks',
+  },
+});
+
+/** Faults that need an operator, even after the shards were rebuilt, but do not delay a restart. */
+export function diskFaultsOf({ id, status }: NodeObservation): readonly Detection[] {
+  const { disks = [], foreign_shards: keepsForeign = false, metadata_mirrors: mirrors } = status ?? {};
+  const ofDisks = disks.flatMap(({ disk, state, problem = '', refusal, held }) => {
+    const own = (code: Parameters<typeof finding>[0], text: string): Detection =>
+      finding(code, [id], `Disk ${disk} of node ${id} ${text}`);
+    const fault = { failed: 'has failed', 'read-only': 'is read-only' }[state as string];
+    return detected(
+      refusal !== undefined && own('disk-refuses-writes', refusal),
+      refusal === undefined && fault !== undefined && own('disk-failed', `${fault}. ${problem}`),
+      state === 'draining' && problem !== '' && own('drain-stalled', `is not empty yet: ${problem}`),
+      held !== undefined && own('disk-held', `is held, and nothing is deleted from it: ${held}.`),
+    );
+  });
+  const foreign = `Node ${id} keeps shards of earlier metadata that no record names.`;
+  return detected(
+    ...ofDisks,
+    keepsForeign && disks.every(({ held }) => held === undefined) && finding('disk-held', [id], foreign),
+    mirrors?.state === 'failed' &&
+      finding('mirror-failed', [id], `Node ${id} cannot mirror its metadata (${mirrors.problem ?? ''}).`),
   );
-  if (faults.length === 0 && status?.foreign_shards === true)
-    faults.push(`Node ${id} keeps shards of earlier metadata that no record names. ${HOLD_REMEDY}.`);
-  const { state, problem = '' } = status?.metadata_mirrors ?? {};
-  return state === 'failed' ? [...faults, `Node ${id} cannot mirror its metadata (${problem}).`] : faults;
 }
 
 /** Conditions that resolve without an operator. */
-export function unfinishedMirrorsOf({ id, status }: NodeObservation): readonly string[] {
+export function unfinishedMirrorsOf({ id, status }: NodeObservation): readonly Detection[] {
   return status?.metadata_mirrors?.state === 'writing'
-    ? [`The metadata mirror of node ${id} is not up to date yet.`]
+    ? [general('catching-up', [id], `The metadata mirror of node ${id} is not up to date yet.`)]
     : [];
 }
 
@@ -40,19 +84,17 @@ export function diskFailureLimits(
   holders: readonly NodeObservation[],
   members: Members,
   { parity = 0, nodes = 0, states }: StoredShards,
-): readonly string[] {
+): readonly Detection[] {
   if (nodes >= parity) return [];
   const sharing = holders.filter(hasSharedFileSystem).map(({ id }) => id);
-  if (sharing.length > 0)
-    return [
-      `Disks of ${nodeList(sharing)} share a file system, so its failure can cost several shards of an object.`,
-    ];
+  const shared = `Disks of ${nodeList(sharing)} share a file system, so its failure can cost several shards of an object.`;
+  if (sharing.length > 0) return [general('weak-layout', sharing, shared)];
   const disks = Math.min(parity, ...holders.map(({ status }) => status?.disk_failures_tolerated ?? parity));
   const layout =
     disks < parity
       ? 'Some nodes have fewer disks than shards of an object'
       : 'Some nodes hold several shards of an object on separate disks';
-  const doubts = doubtsOf(states);
+  const doubts = doubtsOf(states).map((text) => general('layout', [], text));
   // One copy has to remain.
   const spareCopies = metadataCopies(holders, members) - 1;
   if (spareCopies < disks) {
@@ -60,11 +102,13 @@ export function diskFailureLimits(
       spareCopies === 0
         ? 'the metadata is on one disk only, and is lost with it'
         : `the metadata survives only ${counted(spareCopies, 'failed disk')}`;
-    return [...doubts, `${layout}, but ${exposed}.`];
+    return [...doubts, general('weak-layout', [], `${layout}, but ${exposed}.`)];
   }
   if (doubts.length > 0) return doubts;
-  const survived = [counted(disks, 'failed disk'), counted(nodes, 'failed node')];
-  return [`${layout}, so objects survive ${survived.join(disks > nodes ? ' but ' : ' and ')}.`];
+  const survived = [counted(disks, 'failed disk'), counted(nodes, 'failed node')].join(
+    disks > nodes ? ' but ' : ' and ',
+  );
+  return [general('layout', [], `${layout}, so objects survive ${survived}.`)];
 }
 
 /** The reports do not say how many shards of one object a node lacks. */
@@ -93,7 +137,7 @@ function metadataCopies(holders: readonly NodeObservation[], members: Members): 
 }
 
 /** What the operator has to do so that the mirrors are of use. */
-export function mirrorLimits(holders: readonly NodeObservation[]): readonly string[] {
+export function mirrorLimits(holders: readonly NodeObservation[]): readonly Detection[] {
   const states = holders.flatMap(({ status }) => status?.metadata_mirrors?.state ?? []);
   const finalize = 'No other disk mirrors the metadata until you run "predastore upgrade finalize".';
   const key =
@@ -101,5 +145,5 @@ export function mirrorLimits(holders: readonly NodeObservation[]): readonly stri
   return [
     ...(states.includes('awaits-finalize') ? [finalize] : []),
     ...(holders.length === 1 && states.length > 0 ? [key] : []),
-  ];
+  ].map((text) => general('layout', [], text));
 }

@@ -50,7 +50,7 @@ export class FirstCatchUp {
   async #check(): Promise<void> {
     const { self, statuses, membership, clock } = this.#parts;
     const { faults, unknowns } = shardStateOf(await statuses.observe(self), membership());
-    const lack = faults[0] ?? unknowns[0] ?? (await this.#changeOfMembers());
+    const lack = (faults[0] ?? unknowns[0])?.text ?? (await this.#changeOfMembers());
     this.#reason = lack !== undefined && (await this.#othersServe()) ? lack : undefined;
     if (lack !== undefined) this.#nextCheckMs = clock.monotonicMs() + CHECK_INTERVAL_MS;
   }

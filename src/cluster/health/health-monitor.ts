@@ -9,7 +9,7 @@ import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { supervise, Task } from '../../base/platform/task.ts';
 import type { StatusCache } from './status-cache.ts';
 import { classGauges } from './class-metrics.ts';
-import { membersOf } from './observe.ts';
+import { membersOf, withWork } from './observe.ts';
 import { healthOf, type Health, type Membership } from './verdict.ts';
 
 const INTERVAL_MIN_MS = 15_000;
@@ -33,6 +33,7 @@ export class HealthMonitor {
   readonly #parts: MonitorParts;
   /** Concurrent callers share one round of questions. */
   readonly #rounds = new Barrier(() => this.#round());
+  readonly #findings: GaugeMetric;
   readonly #tolerated: GaugeMetric;
   readonly #toleratedMax: GaugeMetric;
   readonly #caughtUp: GaugeMetric;
@@ -50,6 +51,11 @@ export class HealthMonitor {
   constructor(parts: MonitorParts) {
     const { metrics, logger } = parts;
     this.#parts = parts;
+    this.#findings = metrics.gauge(
+      'predastore_cluster_findings',
+      '1 for each finding of the health reply, by code, severity and node; the node is empty for the whole cluster',
+      ['code', 'severity', 'node'],
+    );
     this.#tolerated = metrics.gauge(
       'predastore_cluster_failures_tolerated',
       'Further node failures that the cluster tolerates right now; -1 while that is not known',
@@ -121,18 +127,28 @@ export class HealthMonitor {
   }
 
   async #round(): Promise<Health> {
-    const { configured, statuses } = this.#parts;
+    const { configured, statuses, clock } = this.#parts;
     const membership = this.#parts.membership();
     const nodes = await Promise.all(membersOf(configured, membership).map((id) => statuses.observe(id)));
-    const health = healthOf({ membership, nodes });
+    const gateways = (membership.gateways ?? []).map((gateway) => ({
+      id: gateway.node,
+      status: undefined,
+      gateway,
+    }));
+    const observed = await withWork({ membership, nodes, gateways }, statuses.ask, clock);
+    const health = healthOf(observed, clock.nowMs());
     this.#publish(health);
     this.#lost.set(health.lost_objects ?? 0);
     this.#unavailable.set(health.unavailable_objects ?? 0);
-    this.#judgedMs = this.#parts.clock.monotonicMs();
+    this.#judgedMs = clock.monotonicMs();
     return health;
   }
 
   #publish(health: Partial<Health>): void {
+    this.#findings.clear();
+    for (const { code, severity, nodes } of health.findings ?? [])
+      for (const node of nodes.length === 0 ? [''] : nodes)
+        this.#findings.set(1, { code, severity, node: String(node) });
     this.#tolerated.set(health.failures_tolerated ?? UNKNOWN);
     this.#toleratedMax.set(health.failures_tolerated_max ?? UNKNOWN);
     this.#caughtUp.set(health.caught_up === true ? 1 : 0);

@@ -5,13 +5,23 @@ import { createClient } from '../../net/client/client.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import { nodeId, type NodeId } from '../../base/core/ids.ts';
+import { settledWithin, type Clock } from '../../base/platform/clock.ts';
 import type { NodeObservation } from './shard-state.ts';
-import type { Membership } from './verdict.ts';
+import type { Membership, Observations } from './verdict.ts';
 
 /** A node that gives no sign of life for this long counts as down. */
 const REPORT_TIMEOUT_MS = 2_000;
+/** A report that waits for the metadata must not hide the findings of the others. */
+const WORK_TIMEOUT_MS = 5_000;
 
-type Report = 'AdminStatus' | 'AdminMaintenance' | 'AdminMembership' | 'AdminRestart' | 'AdminRecovery';
+type Report =
+  | 'AdminStatus'
+  | 'AdminMaintenance'
+  | 'AdminMembership'
+  | 'AdminRestart'
+  | 'AdminRecovery'
+  | 'AdminReplication'
+  | 'AdminListWebhooks';
 
 /** Asks one node, or any, for a report. Resolves with undefined if the node does not answer or refuses. */
 export type AskNode = <Name extends Report>(
@@ -57,6 +67,34 @@ export async function observeNode(
 ): Promise<NodeObservation> {
   if (status === undefined || status.shards_missing !== undefined) return { id, status };
   return { id, status, repair: (await ask(id, 'AdminMaintenance'))?.repair };
+}
+
+/** Adds the reports of background work. They never change `caught_up`, so a restart can omit them. */
+export async function withWork(observed: Observations, ask: AskNode, clock: Clock): Promise<Observations> {
+  const inTime = async <Name extends Report>(id: number, operation: Name) => {
+    const reply = ask(nodeId(id), operation);
+    return Promise.race([reply, settledWithin(clock, WORK_TIMEOUT_MS, reply).then(() => undefined)]);
+  };
+  const withOwnWork = async (node: NodeObservation): Promise<NodeObservation> => {
+    const { id, status } = node;
+    if (status?.ready !== true) return node;
+    // The status of releases up to 0.6.0 lacks replication.
+    const [work = 'silent', replication] = await Promise.all([
+      inTime(id, 'AdminMaintenance'),
+      status.replication ?? inTime(id, 'AdminReplication'),
+    ]);
+    return { ...node, work, status: { ...status, ...(replication && { replication }) } };
+  };
+  const lister = observed.nodes.find(({ status }) => status?.ready === true && status.webhooks !== undefined);
+  const [listed, ...nodes] = await Promise.all([
+    lister && inTime(lister.id, 'AdminListWebhooks'),
+    ...observed.nodes.map(withOwnWork),
+  ]);
+  return {
+    ...observed,
+    nodes,
+    webhooks: lister && (listed?.webhooks ?? `node ${lister.id} did not list them`),
+  };
 }
 
 /** The first result that is not undefined, without waiting for the slower ones. */

@@ -6,6 +6,7 @@
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { PEER_PORTS_MAX, PORT_SERVICE_NAMES } from '../../contracts/peer-ports.ts';
 import { portText } from '../../base/platform/port-probe.ts';
+import { declareFindings, general, type Detection } from './findings.ts';
 import { nodeList } from './phrases.ts';
 import { isReady, type NodeObservation } from './shard-state.ts';
 
@@ -15,14 +16,23 @@ type BlockedPort = NonNullable<Fields['blocked_ports']>[number];
 /** The search for the smallest set doubles its work with each node. Beyond this, every target is blamed. */
 const EXACT_NODES_MAX = 10;
 
+const finding = declareFindings({
+  'port-blocked': {
+    severity: 'critical',
+    meaning: 'A node cannot reach the port of another one that the finding names.',
+    remedy: 'Stop no node until the port is open.',
+    check: 'ports',
+  },
+});
+
 export interface Reachability {
   /** The nodes that count as failed, apart from those that do not answer at all. */
   readonly blamed: readonly number[];
   /** How many nodes it takes to explain the blocked shard ports alone. */
   readonly withoutShards: number;
-  readonly faults: readonly string[];
-  readonly unknowns: readonly string[];
-  readonly limits: readonly string[];
+  readonly faults: readonly Detection[];
+  readonly unknowns: readonly Detection[];
+  readonly limits: readonly Detection[];
   readonly fields: Fields;
 }
 
@@ -48,9 +58,9 @@ export function reachabilityOf(
       unexplained.filter(({ service }) => service === 'shards'),
       [],
     ).length,
-    faults: [...blameSentences(blamed), ...byPort(blocked).map(blockedSentence)],
-    unknowns: byPort(pending).map(pendingSentence),
-    limits: observers.length > 1 ? unobservedSentences(observers) : [],
+    faults: [...blamed.map(blameFinding), ...byPort(blocked).map(blockedFinding)],
+    unknowns: byPort(pending).map(pendingFinding),
+    limits: observers.length > 1 ? unobservedFindings(observers) : [],
     fields: {
       ...(blocked.length > 0 && { blocked_ports: blocked.slice(0, PEER_PORTS_MAX) }),
       ...(blamed.length > 0 && { unreachable_nodes: [...blamed] }),
@@ -111,11 +121,15 @@ function byPort(ports: readonly BlockedPort[]): readonly PortGroup[] {
   return [...groups.values()];
 }
 
-function blameSentences(blamed: readonly number[]): readonly string[] {
-  return blamed.map((id) => `Node ${id} counts as failed, because connections to or from it are blocked.`);
+function blameFinding(id: number): Detection {
+  return general(
+    'layout',
+    [id],
+    `Node ${id} counts as failed, because connections to or from it are blocked.`,
+  );
 }
 
-function blockedSentence({ port, from }: PortGroup): string {
+function blockedFinding({ port, from }: PortGroup): Detection {
   const allow = `${port.protocol.toUpperCase()} port ${port.port} from ${nodeList(from)} to node ${port.to}`;
   const explanation = {
     silent: `there is no answer. Allow ${allow} in the firewalls of the machines and between them`,
@@ -123,11 +137,13 @@ function blockedSentence({ port, from }: PortGroup): string {
     unresolved: 'the name does not resolve. Add it to DNS or /etc/hosts',
     failing: 'the port answers, but shard transfers fail. Read the logs of these nodes, and check the MTU',
   }[port.cause];
-  return `${capitalized(nodeList(from))} cannot reach ${targetOf(port)}: ${explanation}.`;
+  const text = `${capitalized(nodeList(from))} cannot reach ${targetOf(port)}: ${explanation}.`;
+  return finding('port-blocked', [port.to], text);
 }
 
-function pendingSentence({ port, from }: PortGroup): string {
-  return `It is not known yet whether ${nodeList(from)} can reach ${targetOf(port)}.`;
+function pendingFinding({ port, from }: PortGroup): Detection {
+  const text = `It is not known yet whether ${nodeList(from)} can reach ${targetOf(port)}.`;
+  return general('unchecked', [port.to], text);
 }
 
 function targetOf(port: BlockedPort): string {
@@ -135,14 +151,13 @@ function targetOf(port: BlockedPort): string {
 }
 
 /** Waiting for these nodes would block their upgrade. The others still observe their ports. */
-function unobservedSentences(nodes: readonly NodeObservation[]): readonly string[] {
+function unobservedFindings(nodes: readonly NodeObservation[]): readonly Detection[] {
   const ids = nodes
     .filter(({ status }) => status !== undefined && isReady(status) && status.unreachable_ports === undefined)
     .map(({ id }) => id);
   if (ids.length === 0) return [];
-  return [
-    `Connections from ${nodeList(ids)} are not checked, because earlier releases do not report them. Run "predastore doctor" to test them.`,
-  ];
+  const text = `Connections from ${nodeList(ids)} are not checked, because earlier releases do not report them. Run "predastore doctor" to test them.`;
+  return [general('layout', ids, text)];
 }
 
 function capitalized(text: string): string {

@@ -1,11 +1,26 @@
 // Decides from one node's reports whether it serves every shard that it should have.
 
 import type { ReplyOf } from '../../contracts/operations.ts';
+import { declareFindings, detected, general, type Detection } from './findings.ts';
 import { counted } from './phrases.ts';
 
 type Status = ReplyOf<'AdminStatus'>;
 type Repair = ReplyOf<'AdminMaintenance'>['repair'];
 type Ring = Pick<ReplyOf<'AdminMembership'>, 'epoch' | 'source' | 'changed'>;
+
+const finding = declareFindings({
+  'node-down': {
+    severity: 'critical',
+    meaning: 'A node does not answer.',
+    remedy:
+      'Start it, for example with "systemctl start predastore" on its machine. For the cause, run "predastore doctor" there.',
+  },
+  'node-not-ready': {
+    severity: 'critical',
+    meaning: 'A node runs, but cannot serve requests.',
+    remedy: 'Correct the other findings too. `journalctl -u predastore` on its machine has the details.',
+  },
+});
 
 export interface NodeObservation {
   readonly id: number;
@@ -15,12 +30,22 @@ export interface NodeObservation {
   readonly waiting?: string | undefined;
   /** Only needed from a node of an earlier version, whose status has no `shards_missing`. */
   readonly repair?: Repair | undefined;
+  /** Whether it serves, if a command has probed its S3 endpoint. Nodes do not probe each other's. */
+  readonly ready?: boolean;
+  /** Why that endpoint could not be probed. */
+  readonly unseen?: string;
+  /** The answer of its readiness check, if that names a problem although the node is ready. */
+  readonly caveat?: string;
+  /** What the storage nodes have heard from a gateway without storage. */
+  readonly gateway?: NonNullable<ReplyOf<'AdminMembership'>['gateways']>[number] | undefined;
+  /** Its background tasks; undefined if it was not asked for them. */
+  readonly work?: ReplyOf<'AdminMaintenance'> | 'silent' | undefined;
 }
 
-/** Both lists hold full sentences, and both are empty for a node that is known to have all its shards. */
+/** Both lists are empty for a node that is known to have all its shards. */
 export interface ShardState {
-  readonly faults: readonly string[];
-  readonly unknowns: readonly string[];
+  readonly faults: readonly Detection[];
+  readonly unknowns: readonly Detection[];
 }
 
 interface SweepResult {
@@ -30,22 +55,33 @@ interface SweepResult {
 }
 
 /** A fenced node names no remedy itself. */
-export function notReadyReasonOf({ state, not_ready: reason = state }: Status): string {
+function notReadyReasonOf({ state, not_ready: reason = state }: Status): string {
   if (state !== 'Fenced') return reason;
   return `${reason}. Stop it, or every node if none serves, and run "predastore recover" on each stopped node`;
 }
 
-function notServing(id: number, reason: string | undefined): ShardState {
-  const fault = reason === undefined ? 'does not answer' : `is not ready: ${reason.replace(/\.$/, '')}`;
-  return { faults: [`Node ${id} ${fault}.`], unknowns: [] };
+/** Without a reason, the node does not answer. */
+function notServing(id: number, reason: string | undefined): Detection {
+  if (reason === undefined) return finding('node-down', [id], `Node ${id} does not answer.`);
+  return finding('node-not-ready', [id], `Node ${id} is not ready: ${reason.replace(/\.$/, '')}.`);
+}
+
+/** Why a node of any role serves no requests, even if that costs no shard. */
+export function serviceFaultsOf(node: NodeObservation): readonly Detection[] {
+  const { id, status, waiting, unseen, gateway, ready = gateway?.connected } = node;
+  if (status !== undefined && !isReady(status)) return [notServing(id, notReadyReasonOf(status))];
+  // Pressure has its own finding.
+  if (status?.pressure !== undefined || (ready ?? status !== undefined)) return [];
+  const cause = unseen && `its S3 endpoint cannot be reached from this machine (${unseen})`;
+  return [notServing(id, waiting ?? cause)];
 }
 
 export function shardStateOf(
   { id, status, waiting, repair }: NodeObservation,
   ring: Ring | undefined,
 ): ShardState {
-  if (status === undefined) return notServing(id, waiting);
-  if (!isReady(status)) return notServing(id, notReadyReasonOf(status));
+  if (status === undefined || !isReady(status))
+    return { faults: [notServing(id, status ? notReadyReasonOf(status) : waiting)], unknowns: [] };
   const sweep =
     status.shards_missing === undefined
       ? sweepOfEarlierVersion(repair, ring)
@@ -53,8 +89,11 @@ export function shardStateOf(
   // The journal and the sweep often name the same shards, so their counts are not added.
   const missing = Math.max(sweep.missing, status.repairs_owed ?? 0);
   const incomplete = sweep.incomplete ?? silentJournal(status);
-  const faults = missing === 0 ? [] : [`Node ${id} has at least ${counted(missing, 'shard')} to rebuild.`];
-  const unknowns = incomplete === undefined ? [] : [`Node ${id} may lack shards: ${incomplete}.`];
+  const lack = `Node ${id} has at least ${counted(missing, 'shard')} to rebuild.`;
+  const faults = detected(missing > 0 && general('catching-up', [id], lack));
+  const unknowns = detected(
+    incomplete !== undefined && general('unchecked', [id], `Node ${id} may lack shards: ${incomplete}.`),
+  );
   // A node with a known fault counts as failed, which is the worst that a check of its shards could show.
   const hasFault = missing > 0 || status.metadata_replica_problem !== undefined;
   return hasFault ? { faults: [...faults, ...unknowns], unknowns: [] } : { faults, unknowns };
@@ -68,16 +107,15 @@ export function shardStateOf(
 export function unconfirmedMovesOf(
   nodes: readonly NodeObservation[],
   states: readonly ShardState[],
-): readonly string[] {
+): readonly Detection[] {
   const counts = nodes.flatMap(({ status }) => status?.shards_to_restore ?? []);
   const isReported =
     states.some(({ faults, unknowns }) => faults.length + unknowns.length > 0) ||
     nodes.some(({ status }) => (status?.shards_to_spread ?? 0) > 0);
   if (isReported || counts.length === 0 || counts.includes(0)) return [];
   const shards = counted(Math.min(...counts), 'shard');
-  return [
-    `No repair sweep has confirmed the move of ${shards} from removed nodes or crowded failure domains yet.`,
-  ];
+  const text = `No repair sweep has confirmed the move of ${shards} from removed nodes or crowded failure domains yet.`;
+  return [general('unchecked', [], text)];
 }
 
 /** Versions before 0.2 report only their state. */

@@ -16,6 +16,7 @@ import type { BlobContext } from '../../objects/object-context.ts';
 import { probePort } from '../../base/platform/port-probe.ts';
 import type { ShardClient } from '../../storage/shards/shard-client.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
+import type { GatewayRegistry } from '../gateways/gateway-registry.ts';
 import type { ClusterRing } from '../cluster-ring.ts';
 import type { ClusterMembership } from '../membership.ts';
 import { describeMembers } from '../layout/describe-members.ts';
@@ -27,6 +28,8 @@ interface HealthPlan {
   readonly statuses: StatusCache;
   readonly metadata: MetadataPlane;
   readonly ring: ClusterRing;
+  /** Absent on a fenced node. */
+  readonly gateways?: Pick<GatewayRegistry, 'describe'> | undefined;
 }
 
 interface CoveragePlan extends Omit<HealthPlan, 'statuses'> {
@@ -84,7 +87,7 @@ function neededPorts({ layout, ring, membership }: PeerWatchPlan): readonly Node
 export function startHealthMonitor(plan: HealthPlan, { clock, logger, metrics }: Runtime): HealthMonitor {
   return new HealthMonitor({
     configured: storageNodes(plan.config).map(({ id }) => id),
-    membership: () => describeMembers(plan),
+    membership: () => ({ ...describeMembers(plan), ...plan.gateways?.describe() }),
     statuses: plan.statuses,
     clock,
     logger: logger.child({ part: 'health' }),

@@ -21,14 +21,15 @@ const GATHER_MS_MAX = 100;
 type Report = ReplyOf<'AdminStatus'> | undefined;
 
 export class StatusCache {
-  readonly #ask: AskNode;
+  /** For the other reports, which are not cached. */
+  readonly ask: AskNode;
   readonly #clock: Clock;
   readonly #requests = new Map<NodeId, Barrier<Report>>();
   /** The newest request to each node, which may still be in flight. */
   readonly #latest = new Map<NodeId, { readonly askedMs: number; readonly report: Promise<Report> }>();
 
   constructor(ask: AskNode, clock: Clock) {
-    this.#ask = ask;
+    this.ask = ask;
     this.#clock = clock;
   }
 
@@ -50,12 +51,12 @@ export class StatusCache {
 
   /** What the health verdict needs of a node, from a new report. */
   async observe(node: NodeId): Promise<NodeObservation> {
-    return observeNode(node, await this.of(node), this.#ask);
+    return observeNode(node, await this.of(node), this.ask);
   }
 
   #requestsTo(node: NodeId): Barrier<Report> {
     const send = (): Promise<Report> => {
-      const latest = { askedMs: this.#clock.monotonicMs(), report: this.#ask(node, 'AdminStatus') };
+      const latest = { askedMs: this.#clock.monotonicMs(), report: this.ask(node, 'AdminStatus') };
       this.#latest.set(node, latest);
       return latest.report;
     };

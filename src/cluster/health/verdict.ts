@@ -1,5 +1,5 @@
-// Computes how many more node failures the cluster tolerates right now, from what its nodes report.
-// `predastore status`, the console and the metrics all show the result of `healthOf`.
+// Judges a cluster from what its nodes report: how many more node failures it tolerates right now, and what
+// is wrong with it (findings.ts).
 //
 // Each node reports the figures of its weakest storage class as its own, so that class decides the verdict.
 //
@@ -11,18 +11,16 @@
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { capacityOf, takersOf, withObjectBytesOf } from './capacity.ts';
 import { classFaultsOf, classHealthsOf, paritiesOf, weakestClassLimits } from './class-health.ts';
-import {
-  diskFailureLimits,
-  mirrorLimits,
-  protectionFaultsOf,
-  unfinishedMirrorsOf,
-} from './disk-protection.ts';
-import { recoveringDisks } from './deleted-space.ts';
-import { fullStorageFaultsOf } from './full-storage.ts';
-import { counted, MEMBERS_CHANGING, nodeList } from './phrases.ts';
+import { diskFailureLimits, diskFaultsOf, mirrorLimits, unfinishedMirrorsOf } from './disk-protection.ts';
+import { declareFindings, detected, findingsOf, general, reasonsOf, type Detection } from './findings.ts';
+import { fullStorageFaultsOf, lowSpaceOf, refusedShardsOf, unusableSpaceOf } from './full-storage.ts';
+import { nodeFindingsOf } from './node-findings.ts';
+import { counted, MEMBERS_CHANGING, nodeList, REPLICA_BEHIND } from './phrases.ts';
 import { reachabilityOf, type Reachability } from './reachability.ts';
-import { shardStateOf, unconfirmedMovesOf, type NodeObservation, type ShardState } from './shard-state.ts';
-import { laggingReplica, slownessOf, slownessText, tooSlow } from './slow-nodes.ts';
+import { serviceFaultsOf, shardStateOf, unconfirmedMovesOf, type NodeObservation } from './shard-state.ts';
+import { laggingReplica, slownessOf, tooSlow } from './slow-nodes.ts';
+import { reencodingFindingsOf, replicationFindingsOf, taskFindingsOf } from './task-findings.ts';
+import { webhookFindingsOf, type Webhooks } from './task-findings.ts';
 
 export type Health = ReplyOf<'AdminHealth'>;
 export type Membership = ReplyOf<'AdminMembership'>;
@@ -33,6 +31,16 @@ export interface Observations {
   readonly membership: Membership | undefined;
   /** Every storage node that the metadata or the configuration file names. */
   readonly nodes: readonly NodeObservation[];
+  /** The nodes without storage. */
+  readonly gateways?: readonly NodeObservation[];
+  readonly webhooks?: Webhooks | string | undefined;
+}
+
+/** The part of the reply that concerns the shards and the quorum. */
+interface Tolerance extends Omit<Health, 'reasons'> {
+  /** What keeps the cluster from being caught up. */
+  readonly obstacles: readonly Detection[];
+  readonly limits: readonly Detection[];
 }
 
 /** What one aspect of the cluster contributes to the verdict. */
@@ -41,88 +49,122 @@ interface Assessment {
   readonly margin: number | undefined;
   /** The margin with every node up and nothing missing. */
   readonly best: number | undefined;
-  /** Observed faults, as sentences. */
-  readonly faults: readonly string[];
-  /** What has not been observed yet, as sentences. The true margin may be lower while there are any. */
-  readonly unknowns: readonly string[];
-  /** Limits of the layout that waiting does not remove, as sentences. */
-  readonly limits: readonly string[];
+  /** Observed faults. */
+  readonly faults: readonly Detection[];
+  /** What has not been observed yet. The true margin may be lower while there are any. */
+  readonly unknowns: readonly Detection[];
+  /** Limits of the layout that waiting does not remove. */
+  readonly limits: readonly Detection[];
 }
 
-/** The limit of the reply's schema. */
-const REASONS_MAX = 100;
+export const UNPROTECTED =
+  'Replace no disk while objects have no parity. For a restart, wait with "predastore status --wait --allow-unprotected".';
+const REENCODE =
+  '"predastore rs" shows whether they are being re-encoded, and "predastore rs set K+M" with the code that it shows starts that.';
 const NO_LEADER = 'Unavailable: the metadata has no leader. More than half of its replicas must be running.';
 
-export function healthOf(observed: Observations): Health {
-  const statuses = observed.nodes.flatMap(({ status }) => status ?? []);
-  const tolerance = withUnreadableObjects(toleranceOf(observed), statuses);
-  const health = withSlowNodes(withFullStorage(withClasses(tolerance, observed), observed), observed);
-  return { ...health, reasons: health.reasons.slice(0, REASONS_MAX) };
-}
+const finding = declareFindings({
+  'objects-lost': {
+    severity: 'critical',
+    meaning: 'Repair cannot rebuild some objects.',
+    remedy:
+      '"predastore lost list" shows which, and "predastore lost discard --all" gives up what cannot be restored.',
+  },
+  'objects-unavailable': {
+    severity: 'critical',
+    meaning: 'Some objects are unreadable until a node or a disk returns.',
+    remedy: 'Start the nodes and mount the disks. "predastore lost list" names the objects.',
+  },
+  'too-few-nodes': {
+    severity: 'critical',
+    meaning: 'No node is free to take the shards of a removed one.',
+    remedy: 'Add a node.',
+  },
+  'replica-stopped': {
+    severity: 'critical',
+    meaning: 'The NATS server of a node stores no metadata.',
+    remedy:
+      'If this lasts, check that its metadata disk has free space and takes writes. If it does, stop the node, and run "predastore recover" there to look for a damaged NATS store.',
+  },
+  'external-replica-behind': {
+    severity: 'warning',
+    meaning: 'A metadata replica on an external NATS server is not up to date.',
+    remedy: 'Check the NATS servers.',
+  },
+  'no-parity': {
+    severity: 'warning',
+    meaning: 'Older objects have no parity, and nothing re-encodes them.',
+    remedy: REENCODE,
+    check: 'redundancy',
+  },
+  'lower-parity': {
+    severity: 'advice',
+    meaning: 'Older objects have less parity than new ones.',
+    remedy: REENCODE,
+    check: 'redundancy',
+  },
+});
 
-/** The reasons about storage that repair does not remove. */
-export function lastingFaultsOf({ nodes, membership }: Observations): readonly string[] {
+export function healthOf(observed: Observations, nowMs: number): Health {
+  const { nodes, membership, gateways = [], webhooks = [] } = observed;
   const holders = nodes.filter(({ id }) => mayHoldShards(id, membership));
-  return [
+  const { obstacles, limits, ...health } = withClasses(observed, holders);
+  const { storage_classes: classes = [] } = health;
+  const slowness = slownessOf(nodes);
+  const isNamed = ({ id }: NodeObservation): boolean =>
+    obstacles.some((one) => ['node-down', 'node-not-ready'].includes(one.code) && one.nodes.includes(id));
+  // Commands that wait print the first reason, so it must be one that delays them.
+  const ofStorage = [
+    ...obstacles,
+    ...[...nodes, ...gateways].filter((node) => !isNamed(node)).flatMap(serviceFaultsOf),
     ...holders.flatMap(diskFaultsOf),
-    ...holders.flatMap(protectionFaultsOf),
     ...fullStorageFaultsOf(nodes, takersOf(holders, membership)),
-    ...unplacedFaultsOf(nodes),
+    ...classes.flatMap((one) => classFaultsOf(one, nodes)),
+    ...parityFindingsOf(nodes, health),
+    ...slowness.filter(({ text }) => !obstacles.some((one) => one.text === text)),
+    ...limits,
+    ...weakestClassLimits(classes),
   ];
-}
-
-/** Names the slow disks and links. The slowness that costs tolerance is among the faults already. */
-function withSlowNodes(health: Health, { nodes }: Observations): Health {
-  const found = slownessOf(nodes);
-  if (found.length === 0) return health;
-  const notes = found.filter(({ of }) => of === 'disk' || of === 'link').map(slownessText);
-  const ids = new Set(found.map(({ node }) => node));
-  return { ...health, reasons: [...health.reasons, ...notes], slow_nodes: [...ids] };
-}
-
-/** Full storage needs an operator too. It costs no stored object, so it does not delay a restart. */
-function withFullStorage(health: Health, { nodes, membership }: Observations): Health {
-  const holders = nodes.filter(({ id }) => mayHoldShards(id, membership));
-  const faults = fullStorageFaultsOf(nodes, takersOf(holders, membership));
-  if (faults.length === 0 && !health.storage_classes?.some(({ state }) => state === 'full')) return health;
-  const summary = `${summaryOf('degraded', health.failures_tolerated)} Storage for new objects is full.`;
+  const detections = [
+    ...ofStorage,
+    ...nodeFindingsOf([...nodes, ...gateways], nowMs),
+    ...nodes.flatMap(lowSpaceOf),
+    ...nodes.flatMap((node) => [...taskFindingsOf(node, nowMs), ...replicationFindingsOf(node, nowMs)]),
+    ...(health.caught_up ? reencodingFindingsOf(nodes) : []),
+    ...webhookFindingsOf(webhooks, nowMs),
+    ...unusableSpaceOf(health),
+  ];
+  // A critical finding that costs no shard needs an operator too, but does not delay a restart.
+  const critical = detections.filter(({ severity }) => severity === 'critical');
+  const summary = `Degraded: the cluster has ${counted(critical.length, 'critical finding')}, and tolerates ${failuresText(health.failures_tolerated ?? 0)}.`;
   return {
     ...health,
-    ...(['healthy', 'degraded'].includes(health.state) && { state: 'degraded', summary }),
-    // Commands that wait print the first reason, so it must be one that delays them.
-    reasons: health.caught_up ? [...faults, ...health.reasons] : [...health.reasons, ...faults],
+    ...(health.state === 'healthy' && critical.length > 0 && { state: 'degraded', summary }),
+    ...(slowness.length > 0 && { slow_nodes: [...new Set(slowness.flatMap((one) => one.nodes))] }),
+    reasons: reasonsOf([...new Set([...ofStorage, ...critical])]),
+    findings: findingsOf(detections),
   };
 }
 
-/** Like a failed disk, a class that lacks disks needs an operator but does not delay a restart. */
-function withClasses(health: Health, { nodes, membership }: Observations): Health {
-  const classes = classHealthsOf({
-    holders: nodes.filter(({ id }) => mayHoldShards(id, membership)),
-    membership,
-    toleranceWith: (narrow) => {
-      const narrowed = nodes.map((node) => ({ ...node, status: node.status && narrow(node.status) }));
-      // The count of unreadable objects does not tell their classes.
-      const statuses = nodes.flatMap(({ status }) => status ?? []);
-      return withUnreadableObjects(toleranceOf({ nodes: narrowed, membership }), statuses);
-    },
-  });
+function withClasses({ nodes, membership }: Observations, holders: readonly NodeObservation[]): Tolerance {
+  // The count of unreadable objects does not tell their classes.
+  const statuses = nodes.flatMap(({ status }) => status ?? []);
+  const toleranceWith = (narrow: (status: Status) => Status): Tolerance => {
+    const narrowed = nodes.map((node) => ({ ...node, status: node.status && narrow(node.status) }));
+    return withUnreadableObjects(toleranceOf({ nodes: narrowed, membership }), statuses);
+  };
+  const whole = toleranceWith((status) => status);
+  const classes = classHealthsOf({ holders, membership, toleranceWith });
   const [standard] = classes;
-  if (standard === undefined) return health;
-  const isDegraded = health.state === 'healthy' && classes.some(({ state }) => state === 'lacks-disks');
+  if (standard === undefined) return whole;
   return {
-    ...health,
-    ...(isDegraded && { state: 'degraded', summary: summaryOf('degraded', health.failures_tolerated) }),
-    ...(health.capacity && { capacity: withObjectBytesOf(health.capacity, standard.capacity) }),
-    reasons: [
-      ...health.reasons,
-      ...classes.flatMap((one) => classFaultsOf(one, nodes)),
-      ...weakestClassLimits(classes),
-    ],
+    ...whole,
+    ...(whole.capacity && { capacity: withObjectBytesOf(whole.capacity, standard.capacity) }),
     storage_classes: [...classes],
   };
 }
 
-function toleranceOf(observed: Observations): Health {
+function toleranceOf(observed: Observations): Tolerance {
   const statuses = observed.nodes.flatMap(({ status }) => status ?? []);
   const holders = observed.nodes.filter(({ id }) => mayHoldShards(id, observed.membership));
   const replicas = replicasOf(statuses);
@@ -138,11 +180,7 @@ function toleranceOf(observed: Observations): Health {
   const outage = outageOf(statuses, holders, aspects[0]?.best, reach);
   const tolerated = outage === undefined ? toleratedBy(aspects) : 0;
   const caughtUp = outage === undefined && faults.length + unknowns.length === 0;
-  // A failed disk needs an operator even after its shards were rebuilt, but it does not delay a restart.
-  const diskFaults = [...holders.flatMap(diskFaultsOf), ...holders.flatMap(protectionFaultsOf)];
-  const state = stateOf({ outage, tolerated, isWhole: caughtUp && diskFaults.length === 0 });
-  // Commands that wait print the first reason, so it must be one that delays them.
-  const reasons = [...faults, ...unknowns, ...diskFaults, ...aspects.flatMap(({ limits }) => limits)];
+  const state = stateOf({ outage, tolerated, isWhole: caughtUp });
   return {
     state,
     caught_up: caughtUp,
@@ -151,7 +189,8 @@ function toleranceOf(observed: Observations): Health {
     ...(hasUnprotectedObjects(statuses) && { unprotected_objects: true }),
     ...(outage === NO_LEADER && { no_metadata_leader: true }),
     summary: outage ?? summaryOf(state, tolerated),
-    reasons,
+    obstacles: [...faults, ...unknowns],
+    limits: aspects.flatMap(({ limits }) => limits),
     ...storageOf(holders, observed.membership),
     ...reach.fields,
     ...(replicas && { metadata_servers: [...replicas.servers], metadata_nodes: [...replicas.nodes] }),
@@ -166,15 +205,6 @@ function storageOf(
   const capacity = capacityOf(holders, membership);
   const toMove = Math.max(0, ...statuses.map(({ shards_to_move: count = 0 }) => count));
   return { ...(capacity && { capacity }), ...(toMove > 0 && { shards_to_move: toMove }) };
-}
-
-function diskFaultsOf({ id, status }: NodeObservation): readonly string[] {
-  return (status?.disks ?? []).flatMap(({ disk, state, refusal }) => {
-    if (refusal !== undefined) return `Disk ${disk} of node ${id} ${refusal}`;
-    if (state !== 'failed' && state !== 'read-only') return [];
-    const fault = state === 'failed' ? 'has failed' : 'is read-only';
-    return `Disk ${disk} of node ${id} ${fault}. Run "predastore disk list" for the cause, and replace it.`;
-  });
 }
 
 function hasUnprotectedObjects(statuses: readonly Status[]): boolean {
@@ -231,12 +261,14 @@ function stateOf(verdict: {
 function summaryOf(state: Health['state'], tolerated: number | undefined): string {
   if (tolerated === undefined) return 'It is not known yet how many node failures the cluster tolerates.';
   if (state === 'healthy')
-    return tolerated === 0
-      ? 'Healthy: nothing is missing, but the cluster tolerates no node failure.'
-      : `Healthy: the cluster tolerates ${counted(tolerated, 'node failure')}.`;
+    return `Healthy: ${tolerated === 0 ? 'nothing is missing, but ' : ''}the cluster tolerates ${failuresText(tolerated)}.`;
   return tolerated === 0
     ? 'Degraded: the cluster tolerates no further node failure. Do not stop a node now.'
     : `Degraded: the cluster tolerates ${counted(tolerated, 'more node failure')}.`;
+}
+
+function failuresText(count: number): string {
+  return count === 0 ? 'no node failure' : counted(count, 'node failure');
 }
 
 function assessShards(
@@ -247,25 +279,28 @@ function assessShards(
   const states = holders.map((node) => {
     const state = shardStateOf(node, membership);
     const slow = node.status && tooSlow(node.id, observers);
-    return slow ? { faults: [slownessText(slow), ...state.faults, ...state.unknowns], unknowns: [] } : state;
+    return slow ? { faults: [slow, ...state.faults, ...state.unknowns], unknowns: [] } : state;
   });
   const parity = lowest(statuses.map(({ lowest_parity: shards }) => shards));
   const nodes = lowest(statuses.map((status) => status.node_failures_tolerated ?? status.lowest_parity));
   const failed = states.filter(({ faults }) => faults.length > 0).length;
   const members = membership?.nodes ?? [];
-  const unlisted = membership === undefined ? ['No node could list the members of the cluster.'] : [];
+  const unknowns = states.flatMap((state) => state.unknowns);
+  const unlisted =
+    membership === undefined && general('not-reported', [], 'No node could list the members of the cluster.');
   return {
     margin: nodes === undefined ? undefined : nodes - failed,
     best: nodes,
     faults: [
-      ...sentencesOf(states, 'faults'),
+      ...states.flatMap(({ faults }) => faults),
       ...holders.flatMap(unfinishedMirrorsOf),
       ...holders.flatMap(crowdingFaultsOf),
+      ...holders.flatMap(refusedShardsOf),
       ...unplacedFaultsOf(observers),
     ],
-    unknowns: [...unlisted, ...sentencesOf(states, 'unknowns'), ...unconfirmedMovesOf(holders, states)],
+    unknowns: detected(unlisted, ...unknowns, ...unconfirmedMovesOf(holders, states)),
     limits: [
-      ...parityLimits(parity, statuses),
+      ...criticalDomainLimits(statuses, members),
       ...weakenedDomainLimits(failed, members),
       ...diskFailureLimits(holders, members, { parity, nodes, states }),
       ...mirrorLimits(holders),
@@ -299,13 +334,15 @@ function assessReach(
 }
 
 /** The nodes name the critical domains as if no shard were missing. */
-function weakenedDomainLimits(failed: number, members: Membership['nodes']): readonly string[] {
+function weakenedDomainLimits(failed: number, members: Membership['nodes']): readonly Detection[] {
   const domains = members.flatMap(({ domain }) => (domain === '' ? [] : domain));
   if (failed === 0 || new Set(domains).size === domains.length) return [];
-  return ['While shards are missing, some objects may become unreadable if a whole failure domain fails.'];
+  const text =
+    'While shards are missing, some objects may become unreadable if a whole failure domain fails.';
+  return [general('layout', [], text)];
 }
 
-function writeLimits(reads: number | undefined, statuses: readonly Status[]): readonly string[] {
+function writeLimits(reads: number | undefined, statuses: readonly Status[]): readonly Detection[] {
   const writes = lowest(statuses.map(({ write_failures_tolerated: count }) => count));
   if (writes === undefined || reads === undefined || writes >= reads) return [];
   const classes = statuses.flatMap(({ storage_classes: all = [] }) => all);
@@ -313,32 +350,54 @@ function writeLimits(reads: number | undefined, statuses: readonly Status[]): re
     classes.filter((one) => one.write_failures_tolerated === writes).map(({ name }) => name),
   );
   const failing = names.size === 0 ? 'writes' : `writes to ${[...names].join(', ')}`;
-  return [`With ${counted(writes + 1, 'node')} down, reads continue but ${failing} fail (write_floor).`];
+  const text = `With ${counted(writes + 1, 'node')} down, reads continue but ${failing} fail (write_floor).`;
+  return [general('layout', [], text)];
 }
 
-function sentencesOf(states: readonly ShardState[], kind: keyof ShardState): readonly string[] {
-  return states.flatMap((state) => state[kind]);
-}
-
-function unplacedFaultsOf(nodes: readonly NodeObservation[]): readonly string[] {
+function unplacedFaultsOf(nodes: readonly NodeObservation[]): readonly Detection[] {
   const shards = Math.max(0, ...nodes.map(({ status }) => status?.shards_unplaced ?? 0));
   if (shards === 0) return [];
-  return [`No node is free to take ${counted(shards, 'shard')} of removed nodes. Add a node.`];
+  return [
+    finding('too-few-nodes', [], `No node is free to take ${counted(shards, 'shard')} of removed nodes.`),
+  ];
 }
 
-function parityLimits(parity: number | undefined, statuses: readonly Status[]): readonly string[] {
-  if (parity === undefined)
-    return statuses.length === 0 ? [] : ['No node has reported the lowest parity of the stored objects.'];
+function parityFindingsOf(nodes: readonly NodeObservation[], health: Partial<Health>): readonly Detection[] {
+  const statuses = nodes.flatMap(({ status }) => status ?? []);
+  const parity = lowest(statuses.map(({ lowest_parity: shards }) => shards));
+  const unreported = 'No node has reported the lowest parity of the stored objects.';
+  if (parity === undefined) return detected(statuses.length > 0 && general('layout', [], unreported));
   const configured =
     lowest(statuses.flatMap(paritiesOf).map(({ parity_shards: shards }) => shards)) ?? parity;
-  const domains = new Set(statuses.flatMap(({ critical_domains: names = [] }) => names));
-  const older =
-    `Some stored objects have ${counted(parity, 'parity shard')}, although new ones get ${configured}. ` +
-    '"predastore rs" shows whether they are being re-encoded, and "predastore rs set K+M" with the code that it shows starts that.';
+  const text = `Some stored objects have ${counted(parity, 'parity shard')}, although new ones get ${configured || 'some'}.`;
+  if (health.unprotected_objects !== true)
+    return detected(parity < configured && finding('lower-parity', [], text));
+  const isActive = statuses.some(({ reencoding }) =>
+    ['counting', 'running'].includes(reencoding?.state ?? ''),
+  );
+  // Re-encoding also waits for repair.
   return [
-    ...(parity < configured ? [older] : []),
-    ...[...domains].map((name) => `Some objects become unreadable if all of failure domain ${name} fails.`),
+    finding(
+      health.caught_up === true && !isActive ? 'no-parity' : 'lower-parity',
+      [],
+      `${text} ${UNPROTECTED}`,
+    ),
   ];
+}
+
+function criticalDomainLimits(
+  statuses: readonly Status[],
+  members: Membership['nodes'],
+): readonly Detection[] {
+  return [...new Set(statuses.flatMap(({ critical_domains: names = [] }) => names))].map((name) =>
+    domainLimit(name, members, `Some objects become unreadable if all of failure domain ${name} fails.`),
+  );
+}
+
+/** The verdict covers a domain of one node, and nobody expects a cluster to survive its only domain. */
+function domainLimit(name: string, members: Membership['nodes'], text: string): Detection {
+  const ids = members.filter(({ domain }) => domain === name).map(({ node }) => node);
+  return general(ids.length > 1 && ids.length < members.length ? 'weak-layout' : 'layout', ids, text);
 }
 
 interface Replicas {
@@ -367,7 +426,8 @@ function assessQuorum(replicas: Replicas | undefined, { nodes, membership }: Obs
   if (replicas === undefined) {
     // The oldest nodes report neither `caught_up` nor replicas. Waiting for them would block their upgrade.
     const isReported = nodes.some(({ status }) => status?.caught_up !== undefined);
-    const unknowns = isReported ? ['No node could read the state of the metadata replicas.'] : [];
+    const text = 'No node could read the state of the metadata replicas.';
+    const unknowns = detected(isReported && general('unchecked', [], text));
     return { margin: undefined, best: undefined, faults: [], unknowns, limits: [] };
   }
   const { count } = replicas;
@@ -380,20 +440,24 @@ function assessQuorum(replicas: Replicas | undefined, { nodes, membership }: Obs
   // With several disks in a node, an object can have more parity shards than there are other nodes.
   const ofObjects = Math.min(parity, nodes.length - 1);
   const fewer = `The metadata has ${counted(count, 'replica')} and tolerates ${counted(best, 'failure')}`;
+  const text = `Only ${following} of ${count} metadata replicas are up to date.`;
+  // No node can tell whether the replica of an external server advances.
+  const isExternal = nodes.some(({ status }) => status?.metadata_nodes?.length === 0);
   return {
     margin: Math.min(following - quorum, serverMargin(nodes)),
     best,
-    faults: [
-      ...(following < count ? [`Only ${following} of ${count} metadata replicas are up to date.`] : []),
-      ...nodes.flatMap(replicaFaultsOf),
-      ...(nodes.some(({ status }) => status?.metadata_changing) ? [MEMBERS_CHANGING] : []),
-    ],
+    faults: detected(
+      following < count &&
+        (isExternal ? finding('external-replica-behind', [], text) : general('catching-up', [], text)),
+      ...nodes.map(replicaFaultOf),
+      nodes.some(({ status }) => status?.metadata_changing) && general('catching-up', [], MEMBERS_CHANGING),
+    ),
     unknowns: [],
-    limits: [
-      ...(best < ofObjects ? [`${fewer}, although new objects tolerate ${ofObjects}.`] : []),
-      ...domainsWithQuorum(replicas.nodes, membership, best),
-      ...memberAdvice(nodes),
-    ],
+    limits: detected(
+      best < ofObjects && general('layout', [], `${fewer}, although new objects tolerate ${ofObjects}.`),
+      ...domainsWithQuorum(replicas.nodes, membership?.nodes ?? [], best),
+      ...memberAdvice(nodes).map((advice) => general('layout', [], advice)),
+    ),
   };
 }
 
@@ -401,14 +465,13 @@ function isFailedMember({ status }: NodeObservation): boolean {
   return status === undefined || status.metadata_replica_problem !== undefined;
 }
 
-export function replicaFaultsOf({ id, status }: NodeObservation): readonly string[] {
+function replicaFaultOf({ id, status }: NodeObservation): Detection | undefined {
   const problem = status?.metadata_replica_problem;
-  if (problem === undefined) return [];
-  const lag = laggingReplica({ id, status });
-  if (lag !== undefined) return [slownessText(lag)];
-  return [
-    `Node ${id} does not count as a metadata member: ${problem}. If this lasts, check that its metadata disk has free space and takes writes. If it does, stop the node, and run "predastore recover" there to look for a damaged NATS store.`,
-  ];
+  if (problem === undefined) return undefined;
+  const text = `Node ${id} does not count as a metadata member: ${problem}.`;
+  // A replica that advances catches up by itself.
+  if (problem === REPLICA_BEHIND) return general('catching-up', [id], text);
+  return laggingReplica({ id, status }) ?? finding('replica-stopped', [id], text);
 }
 
 function highestParityOf(status: Status): number | undefined {
@@ -426,16 +489,15 @@ function serverMargin(nodes: readonly NodeObservation[]): number {
 
 function domainsWithQuorum(
   holders: readonly number[],
-  membership: Membership | undefined,
+  all: Membership['nodes'],
   spare: number,
-): readonly string[] {
-  const members = (membership?.nodes ?? []).filter(
-    ({ node, domain }) => domain !== '' && holders.includes(node),
-  );
+): readonly Detection[] {
+  const members = all.filter(({ node, domain }) => domain !== '' && holders.includes(node));
   return [...new Set(members.map(({ domain }) => domain))].flatMap((name) => {
     const ids = members.filter(({ domain }) => domain === name).map(({ node }) => node);
     if (ids.length <= spare) return [];
-    return `The metadata loses its quorum if all of failure domain ${name} fails (${nodeList(ids)}).`;
+    const text = `The metadata loses its quorum if all of failure domain ${name} fails (${nodeList(ids)}).`;
+    return domainLimit(name, all, text);
   });
 }
 
@@ -451,13 +513,16 @@ function lowestOfAll(values: readonly (number | undefined)[]): number | undefine
 }
 
 /** Adds the unreadable objects to a verdict. Each node that counts them counts those of the whole cluster. */
-function withUnreadableObjects(health: Health, statuses: readonly Status[]): Health {
+function withUnreadableObjects(health: Tolerance, statuses: readonly Status[]): Tolerance {
   const lost = Math.max(0, ...statuses.map(({ lost_objects: count = 0 }) => count));
   const unavailable = Math.max(0, ...statuses.map(({ unavailable_objects: count = 0 }) => count));
   if (lost + unavailable === 0) return health;
-  const loss = `${objectsAre(lost)} lost. "predastore lost list" shows which, and "predastore lost discard --all" gives up what cannot be restored.`;
-  const outage = `${objectsAre(unavailable)} unreadable until a node or a disk returns. "predastore lost list" shows which.`;
-  const reasons = [...(lost > 0 ? [loss] : []), ...(unavailable > 0 ? [outage] : []), ...health.reasons];
+  const outage = `${objectsAre(unavailable)} unreadable until a node or a disk returns.`;
+  const obstacles = detected(
+    lost > 0 && finding('objects-lost', [], `${objectsAre(lost)} lost.`),
+    unavailable > 0 && finding('objects-unavailable', [], outage),
+    ...health.obstacles,
+  );
   const summary =
     lost > 0
       ? `Data lost: ${objectsAre(lost)} unreadable.`
@@ -469,22 +534,15 @@ function withUnreadableObjects(health: Health, statuses: readonly Status[]): Hea
     ...(unavailable > 0 && { unavailable_objects: unavailable }),
     caught_up: false,
     failures_tolerated: 0,
-    reasons,
+    obstacles,
   };
 }
 
 /** Crowded shards cost no tolerance of node failures beyond what the nodes report, but they are a fault. */
-function crowdingFaultsOf({ id, status }: NodeObservation): readonly string[] {
-  const { shards_to_spread: crowded = 0, shards_without_room: refused = 0 } = status ?? {};
+function crowdingFaultsOf({ id, status }: NodeObservation): readonly Detection[] {
+  const { shards_to_spread: crowded = 0 } = status ?? {};
   const waiting = `Node ${id} has yet to take ${counted(crowded, 'shard')} from a crowded failure domain or disk.`;
-  const outlook =
-    recoveringDisks(status?.disks ?? []).length > 0
-      ? 'and the space of deleted objects may not suffice'
-      : 'so waiting does not help';
-  const full =
-    `Node ${id} could not store ${counted(refused, 'shard')} because its disk is full, ${outlook}. ` +
-    `Free space on it or add a disk with "predastore disk add PATH --node ${id}", then run "predastore tasks start repair".`;
-  return [...(crowded > 0 ? [waiting] : []), ...(refused > 0 ? [full] : [])];
+  return detected(crowded > 0 && general('catching-up', [id], waiting));
 }
 
 function objectsAre(count: number): string {

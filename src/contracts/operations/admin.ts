@@ -14,7 +14,8 @@ import { metadataPace, shardPeers } from '../pace-status.ts';
 import { blockedPorts, unreachableNodes, unreachablePorts } from '../peer-ports.ts';
 import { reencodingStatus } from '../reencoding-status.ts';
 import { workQueue } from '../work-queue-status.ts';
-import { counter, flag, integer, list, number, object, oneOf, text } from '../shape.ts';
+import { counter, dictionary, flag, integer, list, number, object, oneOf, text } from '../shape.ts';
+import { findings } from '../findings.ts';
 import { deletionHolds } from '../deletion-holds.ts';
 
 const lifecycle = object(
@@ -65,6 +66,17 @@ const repair = object(
     ).optional(),
   },
   'Shard repair.',
+);
+
+const replicationSummary = object(
+  {
+    state: text(64),
+    oldest: text(64),
+    problem: text(8192),
+    failed_versions: counter('Versions that a destination refused.').optional(),
+    excluded: dictionary(64, integer(Number.MAX_SAFE_INTEGER)).optional(),
+  },
+  'These fields of `s3.admin.replication`, without a wait for exact counts; absent before 0.7.0.',
 );
 
 const metadataServers = list(
@@ -195,6 +207,9 @@ export const adminStatus = operation('AdminStatus', {
     ).optional(),
     deletion_holds: deletionHolds,
     view_problem: text(1024, 'Why the node cannot read from its metadata view; absent if it can.').optional(),
+    view_damaged: flag('Its view is corrupt or differs from another one; absent if it is sound.').optional(),
+    pressure: text(1024, 'Why it refuses new requests with SlowDown; absent if it does not.').optional(),
+    replication: replicationSummary.optional(),
     config_conflicts: list(
       100,
       text(1024),
@@ -275,7 +290,7 @@ export const adminHealth = operation('AdminHealth', {
   reply: {
     state: oneOf(
       ['healthy', 'degraded', 'unknown', 'unavailable'],
-      '`degraded`: a node, a disk, a shard or a metadata replica is missing, or storage is full. `unavailable`: requests may fail already; with `lost_objects`, repair cannot bring some objects back.',
+      '`degraded`: a node, a shard or a metadata replica is missing, or a finding is critical. `unavailable`: requests may fail already; with `lost_objects`, repair cannot bring some objects back.',
     ),
     caught_up: flag(
       'All nodes are ready and have all their shards, and all metadata replicas are up to date.',
@@ -306,6 +321,7 @@ export const adminHealth = operation('AdminHealth', {
     ).optional(),
     blocked_ports: blockedPorts.optional(),
     summary: text(1024, 'Human-readable summary.'),
+    findings: findings.optional(),
     reasons: list(100, text(2048), 'What is missing, what is not known yet, and what limits the layout.'),
     metadata_servers: metadataServers,
     metadata_nodes: metadataNodes,

@@ -11,7 +11,7 @@ const NODE_STATUS = fields(
   native_core native_core_problem ready not_ready free_fraction capacity_bytes used_bytes
   metadata_limit_reached full_disks free_bytes room_bytes foreign_shards certificate_expires data_shards parity_shards
   supports_reencoding cluster_lease_ms full_copy_buckets serves_small_requests metadata_replicas
-  small_request_age_ms rebuilds_shards clock_problem
+  small_request_age_ms rebuilds_shards clock_problem view_damaged pressure
   metadata_replicas_following metadata_replica_problem commit_problem repairs_owed caught_up
   metadata_servers metadata_nodes metadata_members metadata_changing view_problem config_conflicts
   vault_up vault_problem shared_nats_up shared_nats_problem webhooks removes_accounts
@@ -24,6 +24,7 @@ const NODE_STATUS = fields(
   near_full_bytes refusal
   room_bytes sync_ms`),
     deletion_holds: fields('cause steps only_delays summary reason remedy'),
+    replication: fields('state oldest failed_versions'),
     metadata_mirrors: fields('state disks separate problem'),
     storage_classes:
       fields(`name disk_kind data_shards parity_shards write_floor overflow pending capacity_bytes used_bytes
@@ -47,6 +48,7 @@ const HEALTH = fields(
   unavailable_objects shards_to_move unreachable_nodes summary reasons metadata_servers
   metadata_nodes no_metadata_leader slow_nodes`,
   {
+    findings: fields('code severity nodes message remedy'),
     capacity: CAPACITY,
     storage_classes: fields(
       `name disk_kind data_shards parity_shards write_floor overflow pending state
@@ -82,7 +84,7 @@ export const STATUS = fields('natsProblem hasConfig', {
 });
 
 /** `predastore doctor --json` */
-export const DOCTOR = fields('', { checks: fields('node check result detail remedy') });
+export const DOCTOR = fields('', { checks: fields('node check result detail remedy code severity') });
 
 /** `predastore tasks --json` */
 export const TASKS = fields('', {

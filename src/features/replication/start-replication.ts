@@ -96,6 +96,7 @@ function startReplicator(node: FeatureContext, sites: ReplicationSites, runtime:
       AdminReplicationList: (request) => versions.list(request),
       AdminReplicationRetry: (request) => versions.retry(request),
     }),
+    status: () => ({ replication: report.brief(replicator.term) }),
     stop: async () => {
       const stopped = replicator.stop();
       // A slow transfer must not hold up the shutdown. The next leader sends it again.

@@ -74,7 +74,7 @@ export class ViewComparison {
     }
     for (let tries = 0; tries < CONFIRMATIONS_MAX; tries += 1) {
       const position = (await this.compare()) ?? Infinity;
-      if (this.#standing === 'agreed' && (this.#last?.position ?? 0) >= position) return;
+      if (this.standing === 'agreed' && (this.#last?.position ?? 0) >= position) return;
     }
     throw new PredastoreError(
       'metadata-unavailable',
@@ -86,7 +86,7 @@ export class ViewComparison {
   async allowsHandover(): Promise<boolean> {
     const { view } = this.#parts;
     const isSound = (): boolean => view.fence === '' && view.damage === undefined;
-    const isConfirmed = (): boolean => this.#standing === 'agreed' || this.#standing === 'leading';
+    const isConfirmed = (): boolean => this.standing === 'agreed' || this.standing === 'leading';
     if (isSound() && !isConfirmed()) await this.compare();
     return isSound() && isConfirmed();
   }
@@ -97,7 +97,7 @@ export class ViewComparison {
     let pauseMs = FIRST_RETRY_MS;
     const step = async (task: Task): Promise<number> => {
       if (view.fence === '') await this.compareQuietly(task);
-      pauseMs = this.#standing === 'agreed' ? INTERVAL_MS : Math.min(INTERVAL_MS, 2 * pauseMs);
+      pauseMs = this.standing === 'agreed' ? INTERVAL_MS : Math.min(INTERVAL_MS, 2 * pauseMs);
       return pauseMs;
     };
     return new Task({
@@ -123,7 +123,7 @@ export class ViewComparison {
     this.#poll.close();
   }
 
-  get #standing(): Standing | undefined {
+  get standing(): Standing | undefined {
     return this.#last?.generation === this.#parts.view.generation ? this.#last.standing : undefined;
   }
 
@@ -145,7 +145,7 @@ export class ViewComparison {
       if (rivalVotes >= quorum) {
         logger.error('The metadata view differs from that of the majority. This node stops serving.', fields);
         await view.markDiverged(`It differs from the majority of the nodes at revision ${position}`);
-      } else if (standing === 'contested' && this.#standing !== standing) {
+      } else if (standing === 'contested' && this.standing !== standing) {
         logger.error('The metadata views differ, and none has a majority (docs/guide/recovery.md).', fields);
       }
       this.#last = { generation, position, standing };

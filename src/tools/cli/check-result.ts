@@ -9,6 +9,8 @@ const TEXT_MAX = 800;
 
 export interface Problem {
   readonly state: (typeof WORST_FIRST)[number];
+  /** Absent for a check of a machine. */
+  readonly code?: string;
   readonly text: string;
 }
 

@@ -46,7 +46,9 @@ test('a release that does not report its connections', async () => {
       { id: 1, status: await statusWith(earlier) },
       { id: 2, status: await statusWith({}) },
     ];
-    return reachabilityOf(nodes, nodes).limits.join('\n');
+    return reachabilityOf(nodes, nodes)
+      .limits.map(({ text }) => text)
+      .join('\n');
   };
   await followRemedy(machine, report, 'because earlier releases do not report them', async ({ run }) => {
     expect(await run('predastore doctor', { append: '--all', code: 'any' })).toMatch(/ok +node 1, ports/);
@@ -61,6 +63,7 @@ test('a release that does not sweep after a change of the ring', async () => {
     const status = await statusWith({ shards_missing: undefined });
     return Object.values(shardStateOf({ id: 1, status, repair }, ring))
       .flat()
+      .map(({ text }) => text)
       .join('\n');
   };
   await followRemedy(machine, report, 'no repair sweep has found all of them yet', ({ run }) =>

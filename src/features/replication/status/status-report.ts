@@ -75,6 +75,21 @@ export class StatusReport {
     await saved.save(this.#lastComplete).catch((error: unknown) => this.#warn(error));
   }
 
+  /** For the status of the node, which must not wait for the counts to be exact. */
+  brief(term: LeaderTerm | undefined): NonNullable<ReplyOf<'AdminStatus'>['replication']> {
+    if (term === undefined) return { state: 'elsewhere', oldest: '', problem: '' };
+    const counts = this.#countsOf(term);
+    const { oldest, failed_versions, excluded } = fieldsOf(totalOf(counts.values()));
+    const problem = [...counts.keys()].map((site) => term.problemOf(site)).find(Boolean) ?? '';
+    return {
+      state: stateOf(term),
+      oldest,
+      problem: problem.slice(0, PROBLEM_LENGTH_MAX),
+      failed_versions,
+      excluded,
+    };
+  }
+
   /** `term` is undefined if this node is not the leader. */
   async answer(term: LeaderTerm | undefined): Promise<Reply> {
     const status = term === undefined ? await this.#followerStatus() : await this.#leaderStatus(term);

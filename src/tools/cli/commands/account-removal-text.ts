@@ -3,7 +3,7 @@
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
 
-type AccountRemovals = ReplyOf<'AdminAccountRemovals'>;
+export type AccountRemovals = ReplyOf<'AdminAccountRemovals'>;
 
 /** A string says why there is no report. */
 export function accountRemovalLines(report: AccountRemovals | string | undefined): readonly string[] {

@@ -1,4 +1,4 @@
-// `predastore check`: collects what `status`, `doctor`, `tasks` and `replication` report into one line.
+// `predastore check`: prints the worst finding, or the worst check of a machine, as one line.
 //
 // Invariants:
 //   1. The result is OK only if every source has answered.
@@ -9,18 +9,10 @@ import { systemClock, within } from '../../../base/platform/clock.ts';
 import { printCheckResult, type Problem } from '../check-result.ts';
 import type { CHECK } from '../declarations/doctor.ts';
 import type { Input } from '../input.ts';
-import {
-  doctorProblems,
-  outageProblems,
-  replicationProblems,
-  statusProblems,
-  taskProblems,
-} from './check-problems.ts';
-import { clusterAccess, type ClusterAccess } from './cluster-access.ts';
-import { doctorRows, stoppedNodeRows } from './doctor.ts';
-import { NodeCalls } from './node-calls.ts';
-import { findStatus } from './replication.ts';
-import { statusFacts, type StatusFacts } from './status.ts';
+import { clusterAccess } from './cluster-access.ts';
+import { machineRows, severityOf, stoppedNodeRows, type Row } from './doctor.ts';
+import { statusFacts } from './status.ts';
+import type { StatusFacts } from './status-text.ts';
 import { timeoutMsOf } from './wait-until.ts';
 
 export async function check(input: Input<typeof CHECK>): Promise<number> {
@@ -41,25 +33,34 @@ export async function check(input: Input<typeof CHECK>): Promise<number> {
   } catch (error) {
     return printCheckResult(flags, unanswered('The cluster', error));
   }
-  const { state, summary, caught_up: isCaughtUp, reasons } = facts.health;
-  // The other sources would only wait for the same outage.
-  if (state === 'unavailable') {
-    const local = await inTime(stoppedNodeRows({ ...input, flags })).then(doctorProblems, (error: unknown) =>
-      unanswered('This machine', error),
-    );
-    return printCheckResult(flags, outageProblems(facts, local));
-  }
-  const problems = statusProblems(facts, systemClock.nowMs());
-  const others = await Promise.all([
-    inTime(doctorRows({ ...input, flags })).then(doctorProblems, (error: unknown) =>
-      unanswered('The machines', error),
-    ),
-    inTime(backgroundProblems(access, facts)).catch((error: unknown) =>
-      unanswered('The background tasks', error),
-    ),
-  ]);
+  const { state, summary, caught_up: isCaughtUp, reasons, findings = [] } = facts.health;
+  const isOutage = state === 'unavailable';
+  // The other machines would only wait for the same outage.
+  const rows = (isOutage ? stoppedNodeRows : machineRows)({ ...input, flags });
+  const ofMachines = await inTime(rows).then(
+    (all) => all.flatMap(machineProblems),
+    (error: unknown) => unanswered('The machines', error),
+  );
+  const problems = findings.flatMap(({ severity, code, message, remedy }) =>
+    needsPerson(severity) ? { state: severity, code, text: `${message} ${remedy}` } : [],
+  );
   const progress = `The cluster is catching up by itself. ${reasons[0] ?? summary}`;
-  return printCheckResult(flags, [...problems, ...others.flat()], isCaughtUp ? summary : progress);
+  if (!isOutage)
+    return printCheckResult(flags, [...problems, ...ofMachines], isCaughtUp ? summary : progress);
+  // An unavailable cluster cannot explain itself, so the results of this machine come first.
+  const [cause, ...others] = [...ofMachines, ...problems];
+  const text = [summary, cause?.text, ofMachines.length === 0 && facts.natsProblem].filter(Boolean).join(' ');
+  return printCheckResult(flags, [{ ...cause, state: 'critical', text }, ...others]);
+}
+
+function needsPerson(severity: ReturnType<typeof severityOf>): severity is Problem['state'] {
+  return severity !== 'advice' && severity !== 'info';
+}
+
+function machineProblems(row: Row): readonly Problem[] {
+  const [state, { node, detail, remedy = '' }] = [severityOf(row), row];
+  const text = `${node === undefined ? '' : `Node ${node}: `}${detail} ${remedy}`;
+  return needsPerson(state) ? [{ state, text }] : [];
 }
 
 function unanswered(subject: string, error: unknown): readonly Problem[] {
@@ -67,24 +68,4 @@ function unanswered(subject: string, error: unknown): readonly Problem[] {
   return [
     { state: isDown ? 'critical' : 'unknown', text: `${subject} could not be checked: ${messageOf(error)}` },
   ];
-}
-
-async function backgroundProblems(
-  access: ClusterAccess,
-  { nodes }: StatusFacts,
-): Promise<readonly Problem[]> {
-  const answering = nodes.filter(({ status }) => status !== undefined);
-  const calls = await NodeCalls.connect(access);
-  try {
-    const [replication, ...tasks] = await Promise.all([
-      findStatus(
-        calls,
-        answering.map(({ id }) => id),
-      ),
-      ...answering.map(async (node) => taskProblems(node, await calls.report(node.id, 'AdminMaintenance'))),
-    ]);
-    return [...tasks.flat(), ...replicationProblems(replication.status, systemClock.nowMs())];
-  } finally {
-    await calls.close();
-  }
 }

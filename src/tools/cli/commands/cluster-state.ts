@@ -8,15 +8,21 @@ import {
   type Config,
   type NodeConfig,
 } from '../../../contracts/config/config.ts';
-import type { OperationName, ReplyOf } from '../../../contracts/operations.ts';
+import type { ReplyOf } from '../../../contracts/operations.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
 import { nodeId, type NodeId } from '../../../base/core/ids.ts';
-import { METADATA_LOW_FRACTION } from '../../../base/core/limits.ts';
-import { membersOf, observeNode } from '../../../cluster/health/observe.ts';
+import { systemClock } from '../../../base/platform/clock.ts';
+import { membersOf, observeNode, withWork } from '../../../cluster/health/observe.ts';
 import { isReady, type NodeObservation } from '../../../cluster/health/shard-state.ts';
-import { healthOf, type Health, type Membership } from '../../../cluster/health/verdict.ts';
+import {
+  healthOf,
+  type Health,
+  type Membership,
+  type Observations,
+} from '../../../cluster/health/verdict.ts';
 import { trustedContext } from '../../../base/platform/trusted-authorities.ts';
 import { endpointOf, probeEndpoint, READY_PATH, type ProbeOutcome } from '../local/endpoint-probe.ts';
+import type { AccountRemovals } from './account-removal-text.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { NodeCalls } from './node-calls.ts';
 import { sumOfMetric, trafficIn, type Traffic } from './traffic.ts';
@@ -31,17 +37,11 @@ export interface NodeState extends NodeObservation {
   readonly id: NodeId;
   readonly ready: boolean;
   readonly condition: string;
-  /** The answer of its readiness check, if that names a problem although the node is ready. */
-  readonly caveat?: string;
   /** The address that it has registered, or else that of the configuration. */
   readonly host: string | undefined;
   readonly endpoint: string | undefined;
   /** Absent for a node with both roles, and where they are unknown. */
   readonly role?: 'gateway-only' | 'storage-only' | undefined;
-  /** What the storage nodes have heard from a gateway without storage. */
-  readonly gateway?: GatewayEntry | undefined;
-  /** Why its S3 endpoint could not be probed from this machine. */
-  readonly unseen?: string;
   /** Set if the process was started on this machine. */
   readonly pid: number | undefined;
   /** Undefined when its metrics cannot be read from here. */
@@ -53,7 +53,7 @@ export interface NodeState extends NodeObservation {
   readonly pendingRepairShards: number | undefined;
 }
 
-export interface ClusterState {
+export interface ClusterState extends Pick<Observations, 'webhooks'> {
   readonly nodes: readonly NodeState[];
   readonly health: Health;
   /** Undefined if no node answers. */
@@ -62,13 +62,15 @@ export interface ClusterState {
 
 /** Polls a cluster: it calls `s3.admin.<id>.status` over NATS as an operator, and probes the S3 endpoints. */
 export class ClusterWatcher {
+  readonly #connectTimeoutMs: number;
   #access: ClusterAccess;
   #authorities: Promise<readonly string[]> | undefined;
   #systemCas: Promise<SecureContext> | undefined;
   #calls: NodeCalls | undefined;
   #natsProblem: string | undefined;
 
-  constructor(access: ClusterAccess) {
+  constructor(access: ClusterAccess, connectTimeoutMs = CONNECT_TIMEOUT_MS) {
+    this.#connectTimeoutMs = connectTimeoutMs;
     this.#access = access;
   }
 
@@ -77,8 +79,11 @@ export class ClusterWatcher {
     return (await this.assess({ withTraffic: true })).nodes;
   }
 
-  /** The state of every node of the file and of the metadata, and the health verdict computed from them. */
-  async assess({ withTraffic = false } = {}): Promise<ClusterState> {
+  /**
+   * The state of every node of the file and of the metadata, and the health verdict computed from them.
+   * Unless `isComplete`, the findings leave out the background tasks and the webhooks.
+   */
+  async assess({ withTraffic = false, isComplete = false } = {}): Promise<ClusterState> {
     await this.#followAddresses();
     const { config } = this.#access;
     const calls = await this.#connected();
@@ -102,8 +107,16 @@ export class ClusterWatcher {
       config === undefined ? [] : storageNodes(config).map(({ id }) => id),
       membership,
     );
-    const health = healthOf({ membership, nodes: nodes.filter(({ id }) => storing.includes(id)) });
-    return { nodes, health, membership };
+    const stores = ({ id }: NodeState): boolean => storing.includes(id);
+    const seen = { membership, nodes: nodes.filter(stores), gateways: nodes.filter((node) => !stores(node)) };
+    const observed: Observations =
+      isComplete && calls ? await withWork(seen, calls.report, systemClock) : seen;
+    return {
+      nodes,
+      health: healthOf(observed, systemClock.nowMs()),
+      membership,
+      webhooks: observed.webhooks,
+    };
   }
 
   /** The traffic of all nodes in the last hour; undefined if no node reports it. */
@@ -113,14 +126,10 @@ export class ClusterWatcher {
     return calls?.askAny('AdminTraffic', {}, TRAFFIC_TIMEOUT_MS).catch(() => undefined);
   }
 
-  /** The reply of a ready node whose status has the field, or why it is unknown. Undefined if none has it. */
-  async askNodeWith<Reply>(
-    { nodes }: ClusterState,
-    field: keyof ReplyOf<'AdminStatus'>,
-    operation: OperationName,
-  ): Promise<Reply | string | undefined> {
-    const node = nodes.find(({ status }) => status?.ready === true && Boolean(status[field]));
-    const answer = node && (await this.#calls?.ask<Reply>(node.id, operation, {}));
+  /** A string says why the reply is missing. Undefined if no ready node removes Spinifex's accounts. */
+  async accountRemovals({ nodes }: ClusterState): Promise<AccountRemovals | string | undefined> {
+    const node = nodes.find(({ status }) => status?.ready === true && status.removes_accounts === true);
+    const answer = node && (await this.#calls?.ask<AccountRemovals>(node.id, 'AdminAccountRemovals', {}));
     return answer?.kind === 'answer' ? answer.result : answer?.reason;
   }
 
@@ -152,7 +161,7 @@ export class ClusterWatcher {
 
   async #connected(): Promise<NodeCalls | undefined> {
     try {
-      this.#calls ??= await NodeCalls.connect(this.#access, CONNECT_TIMEOUT_MS);
+      this.#calls ??= await NodeCalls.connect(this.#access, this.#connectTimeoutMs);
       this.#natsProblem = undefined;
     } catch (error) {
       // Without NATS, probes can still show which of the configured nodes are up.
@@ -231,7 +240,7 @@ function roleOf(
   return (node.gateway ?? member.s3_port) === undefined ? 'storage-only' : undefined;
 }
 
-interface Findings {
+interface Evidence {
   /** The node's status over NATS; undefined if it does not answer. */
   readonly status: ReplyOf<'AdminStatus'> | undefined;
   /** The probe of its S3 endpoint; undefined if no endpoint is known. */
@@ -246,16 +255,16 @@ type Judgement = Pick<NodeState, 'ready' | 'condition' | 'caveat' | 'unseen'>;
  * A node with an unreachable S3 endpoint is not ready, whatever it reports. A certificate that this command
  * cannot verify does not count against the node.
  */
-function judge(findings: Findings): Judgement {
-  const { status, ready } = findings;
+function judge(evidence: Evidence): Judgement {
+  const { status, ready } = evidence;
   if (ready?.kind === 'answer') return judged(ready.status === 200, ready.body.trim());
   const unseen = ready === undefined ? {} : { unseen: ready.reason };
-  if (status === undefined) return judgeWithoutStatus(findings, unseen);
+  if (status === undefined) return judgeWithoutStatus(evidence, unseen);
   if (ready?.kind === 'silent') return { ready: false, condition: 'without S3', ...unseen };
   return { ...judged(isReady(status), status.not_ready ?? status.state), ...unseen };
 }
 
-function judgeWithoutStatus({ ready, pid, gateway }: Findings, unseen: Pick<Judgement, 'unseen'>): Judgement {
+function judgeWithoutStatus({ ready, pid, gateway }: Evidence, unseen: Pick<Judgement, 'unseen'>): Judgement {
   if (gateway?.connected === true) {
     const isSilent = ready?.kind === 'silent';
     return { ready: !isSilent, condition: isSilent ? 'without S3' : 'connected', ...unseen };
@@ -302,7 +311,6 @@ export function describeNode({ id, condition, pid, status, freeFraction }: NodeS
     ...(status?.objects === undefined ? [] : [`${status.objects} objects`]),
     ...(freeFraction === undefined ? [] : [`${Math.round(freeFraction * 100)}% free`]),
     ...pendingWorkOf(status),
-    ...fullnessOf(status?.metadata_used_percent),
     ...(expires === undefined ? [] : [`certificate until ${expires.slice(0, 10)}`]),
   ].join('  ');
 }
@@ -321,11 +329,9 @@ function pendingWorkOf(status: NodeState['status']): readonly string[] {
   ];
 }
 
-/** Warns about a nearly full metadata store. Empty while there is room. */
-function fullnessOf(metadataUsedPercent = 0): readonly string[] {
-  if (metadataUsedPercent < METADATA_LOW_FRACTION * 100) return [];
-  const isFull = metadataUsedPercent >= 100;
-  return [`METADATA ${metadataUsedPercent}% FULL`, ...(isFull ? ['new objects are refused'] : [])];
+/** `predastore dev` has started the nodes, so advice for production does not apply. */
+export function isDevelopment(nodes: readonly NodeState[]): boolean {
+  return nodes.some(({ pid }) => pid !== undefined);
 }
 
 /** One line for the whole cluster; `perSecond` is the rate of S3 requests. */

@@ -1,4 +1,5 @@
-// `predastore doctor`: has every node check itself, checks local nodes that cannot, and prints the results.
+// `predastore doctor`: prints the findings of the cluster, has every node check its machine, and checks the
+// local nodes that cannot.
 //
 // The command must work when nothing else does, so a failure to reach the cluster is one of its results.
 
@@ -6,7 +7,7 @@ import { isIP } from 'node:net';
 import type { Config } from '../../../contracts/config/config.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { messageOf } from '../../../base/core/errors.ts';
-import { nodeId, type NodeId } from '../../../base/core/ids.ts';
+import { type NodeId } from '../../../base/core/ids.ts';
 import {
   attempt,
   failed,
@@ -17,30 +18,37 @@ import {
   type Result,
 } from '../../../cluster/doctor/check.ts';
 import { checkSynchronization } from '../../../cluster/doctor/clocks.ts';
-import {
-  checkCluster,
-  conflictWarning,
-  notChecked,
-  type NodeReport,
-} from '../../../cluster/doctor/cluster-checks.ts';
+import { checkCluster, notChecked, type NodeReport } from '../../../cluster/doctor/cluster-checks.ts';
 import { checkPorts, isClosedShardPort } from '../../../cluster/doctor/ports.ts';
 import { checkFixedAddress } from '../../../cluster/doctor/production.ts';
 import type { InstalledNode } from '../../../cluster/enrollment/installed-node.ts';
+import { FINDING_KINDS, type Finding } from '../../../cluster/health/findings.ts';
+import { nodeList } from '../../../cluster/health/phrases.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
 import type { DOCTOR } from '../declarations/doctor.ts';
 import type { Input } from '../input.ts';
 import { EXIT, report } from '../command.ts';
 import { clusterAccess, variable, type ClusterAccess } from './cluster-access.ts';
-import { ClusterWatcher } from './cluster-state.ts';
+import { ClusterWatcher, isDevelopment } from './cluster-state.ts';
 import { defaultNode } from './default-node.ts';
 import { checkLocalNode, checkRunning, localNodes, type LocalNode } from './doctor-local.ts';
 import { NodeCalls } from './node-calls.ts';
+import { statusFacts } from './status.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
+const RESULT_OF = {
+  critical: 'failed',
+  warning: 'warning',
+  unknown: 'unknown',
+  advice: 'warning',
+  info: 'ok',
+} as const;
+/** The other warnings about a machine are advice, which a site may decide not to follow. */
+const URGENT_WARNINGS: readonly string[] = ['certificates', 'iam'];
 
 /** Without `node`, the check concerns the cluster or the machine of this command. */
-export type Row = { readonly node?: NodeId } & Check;
+export type Row = { readonly node?: number } & Check & Partial<Pick<Finding, 'code' | 'severity'>>;
 
 interface Answers {
   readonly connection: Check;
@@ -48,18 +56,44 @@ interface Answers {
 }
 
 export async function doctor(input: Input<typeof DOCTOR>): Promise<number> {
-  const rows = await doctorRows(input);
+  const { flags } = input;
+  const { access } = locate(input);
+  let hidden: readonly Finding['severity'][] = ['info'];
+  const findings = attempt('cluster', async () => {
+    if (access === undefined) return [];
+    const { nodes, health } = await statusFacts(access, CONNECT_TIMEOUT_MS);
+    if (isDevelopment(nodes)) hidden = ['info', 'advice'];
+    return (health.findings ?? []).flatMap(findingRows);
+  });
+  const rows = worstFirst<Row>((await Promise.all([findings, machineRows(input)])).flat());
   const result = rows[0]?.result ?? 'unknown';
-  report(
-    input.flags,
-    { result, counts: countsOf(rows), checks: rows },
-    doctorLines(rows, input.flags.all === true),
-  );
+  const lines = doctorLines(rows, flags.verbose === true || flags.all === true ? [] : hidden);
+  report(flags, { result, counts: countsOf(rows), checks: rows }, lines);
   return result === 'failed' ? EXIT.failed : EXIT.ok;
 }
 
-/** The results of all checks, worst first. */
-export async function doctorRows(input: Input<typeof DOCTOR>): Promise<readonly Row[]> {
+function findingRows({ code, severity, nodes, message: detail, remedy }: Finding): readonly Row[] {
+  const check = FINDING_KINDS.get(code)?.check ?? 'node';
+  const row = {
+    check,
+    result: RESULT_OF[severity],
+    detail,
+    ...(severity !== 'info' && { remedy }),
+    code,
+    severity,
+  };
+  return nodes.length === 0 ? [row] : nodes.map((node) => ({ node, ...row }));
+}
+
+/** A check of a machine has no declared severity. */
+export function severityOf({ severity, check, result }: Row): Finding['severity'] {
+  if (severity !== undefined) return severity;
+  if (result === 'warning' && URGENT_WARNINGS.includes(check)) return 'warning';
+  return ({ failed: 'critical', warning: 'advice', unknown: 'advice', ok: 'info' } as const)[result];
+}
+
+/** The results of the checks of the machines, worst first. */
+export async function machineRows(input: Input<typeof DOCTOR>): Promise<readonly Row[]> {
   const { access, installed, problem } = locate(input);
   const { nodes: local, problems } = localNodes(access, installed, input.flags);
   const { connection, reports } = access === undefined ? notAsked(problem) : await askCluster(access, local);
@@ -138,14 +172,9 @@ async function askCluster(access: ClusterAccess, local: readonly LocalNode[]): P
     );
     // Nodes that store no shards have no admin operations.
     const others = uncheckedOf(ids);
-    const gateways = (membership?.gateways ?? []).map(({ node, config_conflicts: conflicts = [] }) => ({
-      node: nodeId(node),
-      isSelfChecked: false,
-      checks: conflicts.map(conflictWarning),
-    }));
     return {
       connection: ok('cluster', 'This command is connected to NATS.'),
-      reports: [...reports, ...others, ...gateways],
+      reports: [...reports, ...others],
     };
   } catch (error) {
     return { ...notAsked(error), reports: uncheckedOf([]) };
@@ -169,14 +198,23 @@ function countsOf(rows: readonly Row[]): Readonly<Record<Result, number>> {
   return Object.fromEntries(entries) as Record<Result, number>;
 }
 
-export function doctorLines(rows: readonly Row[], showsAll: boolean): readonly string[] {
+/** Nodes with the same result share its lines. */
+export function doctorLines(
+  rows: readonly Row[],
+  hidden: readonly Finding['severity'][] = [],
+): readonly string[] {
   const counts = countsOf(rows);
-  const lines = rows
-    .filter(({ result }) => showsAll || result !== 'ok')
-    .flatMap(({ node, check, result, detail, remedy }) => [
-      `${result.padEnd(8)} ${node === undefined ? '' : `node ${node}, `}${check}: ${detail}`,
-      ...(remedy === undefined ? [] : [`${' '.repeat(8)} ${remedy}`]),
-    ]);
+  const shown = rows.filter((row) => !hidden.includes(severityOf(row)));
+  const merged = new Map<string, readonly [Row, readonly number[]]>();
+  for (const { node = [], ...row } of shown) {
+    const key = JSON.stringify(row);
+    merged.set(key, [row, (merged.get(key)?.[1] ?? []).concat(node)]);
+  }
+  const lines = [...merged.values()].flatMap(([{ check, result, detail, remedy, code, severity }, ids]) => [
+    `${result.padEnd(8)} ${ids.length === 0 ? '' : `${nodeList(ids)}, `}${check}: ${detail}${code === undefined ? '' : ` [${severity}: ${code}]`}`,
+    ...(remedy === undefined ? [] : [`${' '.repeat(8)} ${remedy}`]),
+  ]);
   const summary = `${rows.length} checks: ${RESULTS.map((result) => `${counts[result]} ${result}`).join(', ')}.`;
-  return [...lines, summary];
+  const rest = `${rows.length - shown.length} of them need no action here; --verbose lists them.`;
+  return [...lines, summary, ...(shown.length < rows.length ? [rest] : [])];
 }

@@ -41,11 +41,8 @@ function caughtUpCode(status: Status, site: string | undefined): number {
 }
 
 /** `leader` is absent during a failover, and if the leader runs a release that cannot list or retry. */
-export async function findStatus(
-  calls: NodeCalls,
-  among?: readonly NodeId[],
-): Promise<{ readonly status: Status; readonly leader?: NodeId }> {
-  const nodes = among ?? (await calls.storageNodes());
+async function findStatus(calls: NodeCalls): Promise<{ readonly status: Status; readonly leader?: NodeId }> {
+  const nodes = await calls.storageNodes();
   const answers = await Promise.all(nodes.map((node) => calls.ask<Status>(node, 'AdminReplication', {})));
   const replies = answers.filter((answer) => answer.kind === 'answer');
   const leading = replies.find(({ result }) => result.state !== 'elsewhere');

@@ -1,5 +1,5 @@
-// Formats the output of `predastore status`: the verdict first, then capacity and work in progress, then
-// each node, and last what could not be checked.
+// Formats the output of `predastore status`: the verdict and the findings first, then the space and the work
+// in progress, and then each node. --verbose adds what needs no action.
 //
 // Scripts parse the lines that begin with "node N". Details therefore go on indented lines below them.
 
@@ -8,97 +8,68 @@ import { deletedSpaceSentences, disksOf } from '../../../cluster/health/deleted-
 import { counted, nodeList } from '../../../cluster/health/phrases.ts';
 import { rateText } from '../../../cluster/health/slow-nodes.ts';
 import type { Health, Membership } from '../../../cluster/health/verdict.ts';
-import { unusableSpaceLines } from './unusable-space.ts';
+import { accountRemovalLines, type AccountRemovals } from './account-removal-text.ts';
 import { classCapacityLines } from './class-capacity-text.ts';
-import { describeNode, type ClusterState, type NodeState } from './cluster-state.ts';
+import { describeNode, isDevelopment, type ClusterState, type NodeState } from './cluster-state.ts';
 
-export interface StatusFindings extends ClusterState {
+export interface StatusFacts extends ClusterState {
   readonly natsProblem: string | undefined;
   readonly hasConfig: boolean;
-  /** What the features of the cluster report. */
-  readonly featureLines?: readonly string[];
+  /** A string says why they are unknown. */
+  readonly removals: AccountRemovals | string | undefined;
 }
 
 type Status = NonNullable<NodeState['status']>;
-type ProblemField = `${'native_core' | 'node_status' | 'vault' | 'shared_nats'}_problem`;
 type Disk = NonNullable<Status['disks']>[number];
 
-export const UNPROTECTED =
-  'Replace no disk while objects have no parity. For a restart, wait with "predastore status --wait --allow-unprotected".';
-
-export function statusLines(findings: StatusFindings): readonly string[] {
-  const { nodes, health } = findings;
+export function statusLines(facts: StatusFacts, isVerbose: boolean): readonly string[] {
+  const { nodes, health } = facts;
+  const verbose = (lines: readonly string[]): readonly string[] => (isVerbose ? lines : []);
   return [
-    summaryOf(findings),
-    ...health.reasons.map((reason) => `  ${reason}`),
-    ...(health.unprotected_objects === true ? [`  ${UNPROTECTED}`] : []),
-    ...[doctorHint(findings) ?? []].flat().map((hint) => `  ${hint}`),
-    ...conflictsOf(nodes),
-    ...clocksOf(nodes),
-    ...holdsOf(nodes),
-    ...capacityOf(findings),
-    ...deletedSpaceSentences(disksOf(nodes)).map((sentence) => `  ${sentence}`),
-    ...classCapacityLines(health.storage_classes),
-    ...upgradeOf(nodes),
-    ...leasesOf(nodes),
-    ...rebalancingOf(findings),
+    health.summary,
+    ...findingLines(facts, isVerbose),
+    ...storedOf(facts),
+    ...verbose([...capacityOf(facts), ...classCapacityLines(health.storage_classes), ...leasesOf(nodes)]),
+    ...rebalancingOf(facts),
     ...reencodingOf(nodes),
-    ...(findings.featureLines ?? []),
+    ...accountRemovalLines(facts.removals),
     '',
-    ...nodes.flatMap((node) => [describeNode(node), ...detailsOf(node, findings).map((line) => `  ${line}`)]),
-    '',
-    ...uncheckedOf(findings),
-    ...componentLines(nodes),
-    ...layoutOf(health),
+    ...nodes.flatMap((node) => [describeNode(node), ...verbose(detailsOf(node, facts)).map(indented)]),
+    ...uncheckedOf(facts),
+    ...verbose(['', ...componentLines(nodes), ...layoutOf(health)]),
   ];
 }
 
-/** The verdict covers only storage and metadata. A node can also fail to serve S3 while those are whole. */
-export function summaryOf({ nodes, health }: ClusterState): string {
-  const ids = nodes.filter(({ ready }) => !ready).map(({ id }) => id);
-  if (health.state !== 'healthy' || ids.length === 0) return health.summary;
-  return `Degraded: ${nodeList(ids)} cannot serve requests. No shard or metadata replica is missing.`;
+function indented(line: string): string {
+  return `  ${line}`;
 }
 
-/** Only its own machine knows why a node does not answer. */
-export function doctorHint({ nodes }: ClusterState): string | undefined {
-  const ids = nodes.filter(({ ready, status }) => !ready && status === undefined).map(({ id }) => id);
-  const machines = ids.length === 1 ? 'machine' : 'machines';
-  return ids.length === 0
-    ? undefined
-    : `For the cause, run "predastore doctor" on the ${machines} of ${nodeList(ids)}.`;
+/** Findings of the severity `info` only explain why a cluster has not caught up, or describe its layout. */
+function findingLines({ nodes, health }: ClusterState, isVerbose: boolean): readonly string[] {
+  const hidden = isVerbose ? [] : [health.caught_up && 'info', isDevelopment(nodes) && 'advice'];
+  return (health.findings ?? [])
+    .filter(({ severity }) => !hidden.includes(severity))
+    .flatMap(({ severity, code, message, remedy }) => [
+      `  ${severity.padEnd(8)}  ${message} [${code}]`,
+      ...(remedy === '' ? [] : [`${' '.repeat(12)}${remedy}`]),
+    ]);
 }
 
-function conflictsOf(nodes: readonly NodeState[]): readonly string[] {
-  const ids = nodes
-    .filter(({ status, gateway }) => (status ?? gateway)?.config_conflicts?.length)
-    .map(({ id }) => id);
-  return ids.length === 0
-    ? []
-    : [`  The configuration of ${nodeList(ids)} disagrees with the cluster; see below.`];
-}
-
-function clocksOf(nodes: readonly NodeState[]): readonly string[] {
-  return nodes.flatMap(({ id, status }) =>
-    status?.clock_problem === undefined ? [] : `  Check the time on node ${id}: ${status.clock_problem}.`,
+function storedOf({
+  health: { capacity, storage_classes: classes },
+  nodes,
+}: ClusterState): readonly string[] {
+  if (capacity === undefined) return [];
+  const objects = counted(Math.max(0, ...nodes.map(({ status }) => status?.objects ?? 0)), 'object');
+  const fitting = (classes ?? [{ name: '', capacity }]).flatMap(({ name, capacity: space }) =>
+    space?.available_bytes === undefined ? [] : `${bytesText(space.available_bytes)}${name && ` in ${name}`}`,
   );
-}
-
-/** Nodes with the same hold share its lines. */
-function holdsOf(nodes: readonly NodeState[]): readonly string[] {
-  const holds = nodes.flatMap(({ id, status }) =>
-    (status?.deletion_holds ?? []).map((hold) => ({ id, ...hold })),
-  );
-  return holds.flatMap((hold) => {
-    const same = holds.filter(({ reason }) => reason === hold.reason);
-    if (same[0] !== hold) return [];
-    const where = nodeList(same.map(({ id }) => id));
-    return [
-      `${hold.only_delays ? 'Delayed' : 'Held'} on ${where}: ${hold.summary}.`,
-      `  ${hold.reason}`,
-      `  ${hold.remedy}`,
-    ];
-  });
+  const isPartial = nodes.some(({ status, ready, role }) => !status && !ready && role !== 'gateway-only');
+  const scope = isPartial ? ` of the ${counted(capacity.nodes_reporting, 'node')} that answered` : '';
+  return [
+    `Stored: ${objects}, in ${bytesText(capacity.used_bytes)} on the disks${scope}.`,
+    ...(fitting.length === 0 ? [] : [`Still fits: up to ${fitting.join(', ')}.`]),
+  ];
 }
 
 function capacityOf({ health, nodes }: ClusterState): readonly string[] {
@@ -107,9 +78,6 @@ function capacityOf({ health, nodes }: ClusterState): readonly string[] {
   const { data_shards: data, parity_shards: parity } = nodes.find(({ status }) => status)?.status ?? {};
   const code = data === undefined ? '' : ` with RS(${data},${parity})`;
   const inClass = health.storage_classes === undefined ? '' : ' in STANDARD';
-  const isPartial = nodes.some(
-    ({ status, ready, role }) => status === undefined && !ready && role !== 'gateway-only',
-  );
   const { usable_full_copy_bytes: copyBytes } = capacity;
   const asCopies = copyBytes === undefined ? '' : ` or ${bytesText(copyBytes)} as full copies`;
   const parts = [
@@ -118,23 +86,7 @@ function capacityOf({ health, nodes }: ClusterState): readonly string[] {
     `${bytesText(capacity.used_bytes)} used`,
     `${bytesText(capacity.free_bytes)} free`,
   ];
-  const scope = isPartial ? ` of the ${counted(capacity.nodes_reporting, 'node')} that answered` : '';
-  const { available_bytes: available } = capacity;
-  const room =
-    available === undefined ? [] : [`  Up to ${bytesText(available)} of further objects fit${inClass}.`];
-  return [
-    `Capacity${scope}: ${parts.join(', ')}.`,
-    ...room,
-    ...unusableSpaceLines(health).map((line) => `  ${line}`),
-  ];
-}
-
-function upgradeOf(nodes: readonly NodeState[]): readonly string[] {
-  const reports = nodes.flatMap(({ status }) => (status?.state === 'Fenced' ? [] : (status ?? [])));
-  const isOpen =
-    reports.length > 0 &&
-    reports.every((status) => (status.cluster_version ?? 0) < (status.cluster_version_max ?? 1));
-  return isOpen ? ['Upgrade: not finalized. "predastore upgrade status" shows the next step.'] : [];
+  return [`Capacity: ${parts.join(', ')}.`, ...deletedSpaceSentences(disksOf(nodes)).map(indented)];
 }
 
 function leasesOf(nodes: readonly NodeState[]): readonly string[] {
@@ -167,12 +119,9 @@ function reencodingOf(nodes: readonly NodeState[]): readonly string[] {
     .filter(({ state }) => state !== 'done');
   const report = reports.find(({ state }) => state === 'waiting' || state === 'paused') ?? reports[0];
   if (report === undefined) return [];
-  const { state, remaining_objects: objects, remaining_bytes: bytes = 0, problem } = report;
+  const { state, remaining_objects: objects, remaining_bytes: bytes = 0 } = report;
   const left = objects === undefined ? '' : `, ${counted(objects, 'object')} (${bytesText(bytes)}) left`;
-  return [
-    `Re-encoding: ${state}${left}. "predastore rs" shows the progress.`,
-    ...(problem === undefined ? [] : [`  ${problem}`]),
-  ];
+  return [`Re-encoding: ${state}${left}. "predastore rs" shows the progress.`];
 }
 
 /** Where a node is and what it does. What is not known is undefined. */
@@ -202,17 +151,11 @@ function domainOf(member: Membership['nodes'][number] | undefined): string | und
 
 function detailsOf(node: NodeState, cluster: ClusterState): readonly string[] {
   const { disks = [] } = node.status ?? {};
-  const { config_conflicts: conflicts = [] } = node.status ?? node.gateway ?? {};
   const commit = node.status === undefined ? node.gateway?.commit : (node.status.commit ?? 'unknown');
   const place = Object.entries({ ...placeOf(node, cluster), commit }).flatMap(([name, value]) =>
     value === undefined ? [] : `${name.replace('_', ' ')} ${value}`,
   );
-  return [
-    ...(place.length === 0 ? [] : [place.join('  ')]),
-    ...disks.map(diskLine),
-    ...speedLines(node),
-    ...conflicts.map((conflict) => `configuration conflict: ${conflict}`),
-  ];
+  return [...(place.length === 0 ? [] : [place.join('  ')]), ...disks.map(diskLine), ...speedLines(node)];
 }
 
 /** Only what the node has measured recently. */
@@ -259,7 +202,7 @@ function usesOf(disk: Disk): readonly string[] {
   return others.length === 0 ? [] : [`(${parts.join(', ')})`];
 }
 
-function uncheckedOf({ nodes, natsProblem, hasConfig }: StatusFindings): readonly string[] {
+function uncheckedOf({ nodes, natsProblem, hasConfig }: StatusFacts): readonly string[] {
   const unseen = nodes.filter((node) => node.unseen !== undefined);
   const isUnproven = unseen.some((node) => node.ready);
   return [
@@ -287,17 +230,9 @@ function componentLines(nodes: readonly NodeState[]): readonly string[] {
     const ids = nodes.filter(({ status }) => status !== undefined && isUp(status)).map(({ id }) => id);
     return ids.length === 0 ? [] : [`${words} ${nodeList(ids)}.`];
   };
-  const problems = (field: ProblemField, words: (id: number) => string): readonly string[] =>
-    nodes.flatMap(({ id, status }) =>
-      status?.[field] === undefined ? [] : `${words(id)}: ${status[field]}.`,
-    );
   return [
     ...working('The native core is loaded on', (status) => status.native_core === 'loaded'),
-    ...problems('native_core_problem', (id) => `Node ${id} runs without the native core`),
-    ...problems('node_status_problem', (id) => `Spinifex cannot probe node ${id}`),
     ...working('Vault answers', (status) => status.vault_up === true),
-    ...problems('vault_problem', (id) => `Node ${id} cannot use Vault`),
     ...working('The shared NATS system is served by', (status) => status.shared_nats_up === true),
-    ...problems('shared_nats_problem', (id) => `Node ${id} does not serve the shared NATS system`),
   ];
 }

@@ -1,22 +1,14 @@
 // predastore status [CLUSTER]: the state of every node, and the health verdict of the cluster. With
 // --wait, it first waits until the cluster has caught up.
 
-import type { ReplyOf } from '../../../contracts/operations.ts';
+import { UNPROTECTED } from '../../../cluster/health/verdict.ts';
 import type { STATUS } from '../declarations/monitoring.ts';
 import type { Input } from '../input.ts';
 import { EXIT, misuse, report } from '../command.ts';
-import { accountRemovalLines } from './account-removal-text.ts';
 import { clusterAccess, type ClusterAccess } from './cluster-access.ts';
 import { ClusterWatcher, type ClusterState } from './cluster-state.ts';
-import { placeOf, statusLines, summaryOf, UNPROTECTED, type StatusFindings } from './status-text.ts';
+import { placeOf, statusLines, type StatusFacts } from './status-text.ts';
 import { timeoutMsOf, waitUntil } from './wait-until.ts';
-import { webhookStatusLines } from './webhook-text.ts';
-
-/** A string in place of a reply says why it is unknown. */
-export interface StatusFacts extends Omit<StatusFindings, 'featureLines'> {
-  readonly webhooks: ReplyOf<'AdminListWebhooks'>['webhooks'] | string | undefined;
-  readonly removals: ReplyOf<'AdminAccountRemovals'> | string | undefined;
-}
 
 export async function status(input: Input<typeof STATUS>): Promise<number> {
   const { flags } = input;
@@ -27,12 +19,12 @@ export async function status(input: Input<typeof STATUS>): Promise<number> {
   const access = clusterAccess(input);
   const watcher = new ClusterWatcher(access);
   const show = async (cluster: ClusterState): Promise<void> => {
-    const { document, lines } = statusReport(await factsOf(access, watcher, cluster));
-    report(flags, document, lines);
+    const facts = await factsOf(access, watcher, cluster);
+    report(flags, statusDocument(facts), statusLines(facts, flags.verbose === true));
   };
   try {
     if (wait) return await untilCaughtUp(watcher, { timeoutMs, allowsUnprotected }, show);
-    const cluster = await watcher.assess();
+    const cluster = await watcher.assess({ isComplete: true });
     await show(cluster);
     const isBehind = mustCatchUp && obstacleOf(cluster, allowsUnprotected) !== undefined;
     return cluster.nodes.every((node) => node.ready) && !isBehind ? EXIT.ok : EXIT.failed;
@@ -57,7 +49,7 @@ async function untilCaughtUp(
   const look = async (): Promise<string | undefined> => {
     // After a look that fails, an earlier state must not be shown as the current one.
     last = undefined;
-    last = await watcher.assess();
+    last = await watcher.assess({ isComplete: true });
     const obstacle = obstacleOf(last, allowsUnprotected);
     return obstacle && `Waiting for the cluster to catch up. ${obstacle}`;
   };
@@ -77,11 +69,11 @@ function obstacleOf({ nodes, health }: ClusterState, allowsUnprotected: boolean)
   return health.unprotected_objects === true && !allowsUnprotected ? UNPROTECTED : undefined;
 }
 
-/** One look at the cluster, for a support bundle. */
-export async function statusFacts(access: ClusterAccess): Promise<StatusFacts> {
-  const watcher = new ClusterWatcher(access);
+/** One look at the cluster, with all its findings. */
+export async function statusFacts(access: ClusterAccess, connectTimeoutMs?: number): Promise<StatusFacts> {
+  const watcher = new ClusterWatcher(access, connectTimeoutMs);
   try {
-    return await factsOf(access, watcher, await watcher.assess());
+    return await factsOf(access, watcher, await watcher.assess({ isComplete: true }));
   } finally {
     await watcher.close();
   }
@@ -92,52 +84,27 @@ async function factsOf(
   watcher: ClusterWatcher,
   cluster: ClusterState,
 ): Promise<StatusFacts> {
-  const [listed, removals] = await Promise.all([
-    watcher.askNodeWith<ReplyOf<'AdminListWebhooks'>>(cluster, 'webhooks', 'AdminListWebhooks'),
-    watcher.askNodeWith<ReplyOf<'AdminAccountRemovals'>>(cluster, 'removes_accounts', 'AdminAccountRemovals'),
-  ]);
-  const webhooks = typeof listed === 'object' ? listed.webhooks : listed;
-  return {
-    ...cluster,
-    hasConfig: access.config !== undefined,
-    natsProblem: watcher.natsProblem,
-    webhooks,
-    removals,
-  };
-}
-
-export function statusReport(facts: StatusFacts): {
-  readonly document: object;
-  readonly lines: readonly string[];
-} {
-  const { webhooks, removals } = facts;
-  const findings = {
-    ...facts,
-    featureLines: [...webhookStatusLines(webhooks), ...accountRemovalLines(removals)],
-  };
-  const document = {
-    ...documentOf(findings),
-    [typeof webhooks === 'string' ? 'webhooks_problem' : 'webhooks']: webhooks,
-    [typeof removals === 'string' ? 'account_removals_problem' : 'account_removals']: removals,
-  };
-  return { document, lines: statusLines(findings) };
+  const removals = await watcher.accountRemovals(cluster);
+  return { ...cluster, hasConfig: access.config !== undefined, natsProblem: watcher.natsProblem, removals };
 }
 
 /**
  * The JSON output for scripts. Field names are stable, more may be added, and unknown values are absent.
  * `status` is the reply of `s3.admin.status`, and `health` has the form of the reply of `s3.admin.health`.
  */
-function documentOf(findings: StatusFindings): object {
-  const { nodes, health, natsProblem } = findings;
+export function statusDocument(facts: StatusFacts): object {
+  const { nodes, health, natsProblem, webhooks, removals } = facts;
   return {
-    summary: summaryOf(findings),
+    summary: health.summary,
     ready: nodes.every((node) => node.ready),
     nodes: nodes.map((node) => {
       const { id, ready, condition, endpoint, unseen, pid, status: reply } = node;
-      const place = placeOf(node, findings);
+      const place = placeOf(node, facts);
       return { node: id, ready, condition, ...place, endpoint, endpoint_problem: unseen, pid, status: reply };
     }),
     health,
     nats_problem: natsProblem,
+    [typeof webhooks === 'string' ? 'webhooks_problem' : 'webhooks']: webhooks,
+    [typeof removals === 'string' ? 'account_removals_problem' : 'account_removals']: removals,
   };
 }

@@ -1,4 +1,4 @@
-// Formats webhooks for `predastore webhook` and `predastore status`.
+// Formats webhooks for `predastore webhook`.
 
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
@@ -36,20 +36,6 @@ export function reportLines(webhook: WebhookReport, label: AccountLabel = String
     ...(failure === undefined ? [] : [`  failing   ${failure}`]),
     ...(dropped === 0 ? [] : [`  dropped   ${dropsOf(webhook)}${sharesOf(webhook, 'dropped')}`]),
   ];
-}
-
-/** One line for each webhook. A string says why they could not be listed. */
-export function webhookStatusLines(webhooks: readonly WebhookReport[] | string = []): readonly string[] {
-  if (typeof webhooks === 'string') return [`The state of the webhooks is unknown: ${webhooks}`];
-  return webhooks.map((webhook) => {
-    const { name, dropped, failure } = webhook;
-    const parts = [
-      ...(failure === undefined ? [] : [`FAILING (${failure})`]),
-      `backlog of ${backlogOf(webhook)}`,
-      ...(dropped === 0 ? [] : [`DROPPED ${dropsOf(webhook)}`]),
-    ];
-    return `Webhook ${name}: ${parts.join('; ')}.`;
-  });
 }
 
 function backlogOf({ backlog, oldest_event: oldest }: WebhookReport): string {

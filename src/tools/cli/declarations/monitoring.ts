@@ -6,6 +6,7 @@ export const STATUS = {
   ...OPERATOR,
   summary: 'show the health and capacity of the cluster, and every node',
   options: {
+    '--verbose': 'also show the disks, all figures of capacity, and the findings that need no action',
     '--caught-up': 'also exit with 1 until it is safe to stop the next node',
     '--wait': 'wait until --caught-up would succeed, also for nodes that do not answer yet',
     '--timeout TIME': 'with --wait, exit with 1 after a time such as 90s or 2h; default: no limit',

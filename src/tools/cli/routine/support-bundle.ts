@@ -30,7 +30,8 @@ import { clusterAccess, variable } from '../commands/cluster-access.ts';
 import { defaultNode } from '../commands/default-node.ts';
 import { doctorLines, type Row } from '../commands/doctor.ts';
 import { withCalls } from '../commands/node-calls.ts';
-import { statusFacts, statusReport, type StatusFacts } from '../commands/status.ts';
+import { statusDocument, statusFacts } from '../commands/status.ts';
+import { statusLines, type StatusFacts } from '../commands/status-text.ts';
 import { ACCESS } from '../shared-options.ts';
 import { printMessage, textFor } from '../terminal.ts';
 import { tarArchive } from './tar-archive.ts';
@@ -167,14 +168,14 @@ function addNodes(bundle: Bundle, input: BundleInput): Promise<number> {
 }
 
 async function addStatus(bundle: Bundle, input: BundleInput): Promise<void> {
-  const { document, lines } = statusReport(STATUS(await statusFacts(clusterAccess(input))) as StatusFacts);
-  bundle.addLines('status.txt', lines);
-  bundle.addJson('status.json', document);
+  const facts = STATUS(await statusFacts(clusterAccess(input))) as StatusFacts;
+  bundle.addLines('status.txt', statusLines(facts, true));
+  bundle.addJson('status.json', statusDocument(facts));
 }
 
 async function addDoctor(bundle: Bundle, input: BundleInput): Promise<void> {
   const { checks } = DOCTOR(await documentOf(['doctor'], input)) as { readonly checks: readonly Row[] };
-  bundle.addLines('doctor.txt', doctorLines(checks, true));
+  bundle.addLines('doctor.txt', doctorLines(checks));
 }
 
 async function documentOf(words: readonly string[], input: BundleInput): Promise<unknown> {

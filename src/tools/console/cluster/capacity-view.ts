@@ -3,7 +3,7 @@
 import { h, svg, type Child } from '../dom.ts';
 import { bytesText, countText } from '../format.ts';
 import { stackedTable } from '../table.ts';
-import { FULL_FRACTION, spaceOf, type Health, type ObservedNode, type Space } from './cluster-overview.ts';
+import { spaceOf, type Health, type ObservedNode, type Space } from './cluster-overview.ts';
 
 type StorageClass = NonNullable<Health['storage_classes']>[number];
 
@@ -26,17 +26,8 @@ export function capacitySummary(health: Health | undefined, nodes: readonly Obse
   const objects = objectsIn(health);
   const { available_bytes: available } = capacity;
   const figures = [
-    ...(available === undefined
-      ? []
-      : [['Still fits', available, `of further ${objects}, at most`] as const]),
-    ['Raw', capacity.raw_bytes, 'size of all disks'],
-    [
-      'Usable',
-      capacity.usable_bytes,
-      `for ${objects}${code}${asFullCopies(capacity.usable_full_copy_bytes)}`,
-    ],
-    ['Used', capacity.used_bytes, `objects and parity${deletedShare(nodes)}`],
-    ['Free', capacity.free_bytes, 'on the disks, before parity'],
+    ['Stored', capacity.used_bytes, 'on the disks, with parity'],
+    ['Still fits', available, `of further ${objects}${code}, at most`],
   ] as const;
   const missing = nodes.length - capacity.nodes_reporting;
   const other = Math.max(0, capacity.raw_bytes - capacity.used_bytes - capacity.free_bytes);
@@ -49,7 +40,7 @@ export function capacitySummary(health: Health | undefined, nodes: readonly Obse
           'div',
           {},
           h('dt', {}, name),
-          h('dd', {}, h('strong', {}, bytesText(bytes)), h('small', {}, about)),
+          h('dd', {}, h('strong', {}, bytes === undefined ? '–' : bytesText(bytes)), h('small', {}, about)),
         ),
       ),
     ),
@@ -62,12 +53,6 @@ export function capacitySummary(health: Health | undefined, nodes: readonly Obse
     ),
     classTable(health),
   ];
-}
-
-function deletedShare(nodes: readonly ObservedNode[]): string {
-  const disks = nodes.flatMap(({ status }) => status?.disks ?? []);
-  const bytes = disks.reduce((sum, disk) => sum + (disk.waiting_bytes ?? 0) + (disk.dead_bytes ?? 0), 0);
-  return bytes === 0 ? '' : `, including ${bytesText(bytes)} of deleted data`;
 }
 
 /** The totals count only what fits into the default class. */
@@ -105,10 +90,6 @@ function classRow(one: StorageClass): readonly Child[] {
   ];
 }
 
-function asFullCopies(bytes: number | undefined): string {
-  return bytes === undefined ? '' : `, or ${bytesText(bytes)} as full copies`;
-}
-
 export function spaceCell(space: Space | undefined): Child {
   if (space === undefined) return '–';
   const { capacityBytes: all, filled } = space;
@@ -122,10 +103,9 @@ function spaceBar(space: Space): SVGElement {
   const segment = (kind: string, fraction: number): SVGElement =>
     svg('rect', { class: kind, width: `${(100 * fraction).toFixed(2)}%`, height: '100%' });
   const props = { role: 'img', 'aria-label': `${percentOf(space)} full` };
-  const tone = space.filled > FULL_FRACTION ? 'bar full' : 'bar';
   return svg(
     'svg',
-    { class: tone, ...props },
+    { class: 'bar', ...props },
     segment('other', space.filled),
     segment('shards', space.shards),
   );

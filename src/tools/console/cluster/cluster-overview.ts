@@ -21,6 +21,7 @@ export interface ClusterOverview {
   readonly tone: 'good' | 'careful' | 'bad';
   readonly sentence: string;
   readonly reasons: readonly string[];
+  readonly findings?: NonNullable<Health['findings']>;
 }
 
 /** `health` is undefined if the last request for it failed. */
@@ -33,26 +34,18 @@ export function clusterOverviewOf(health: Health | undefined): ClusterOverview {
       reasons: ['The node did not answer. Open this page at another node.'],
     };
   }
-  const { state, summary: sentence, reasons, failures_tolerated: tolerated = 0 } = health;
-  if (state === 'unavailable') return { tone: 'bad', sentence, reasons };
-  return { tone: state === 'healthy' && tolerated > 0 ? 'good' : 'careful', sentence, reasons };
-}
-
-/** Adds the wrong clocks, and the deletions that the nodes hold. Nodes with the same hold share a line. */
-export function withHolds(overview: ClusterOverview, nodes: readonly ObservedNode[]): ClusterOverview {
-  const idsByText = new Map<string, readonly number[]>();
-  for (const { id, status } of nodes) {
-    const texts = (status?.deletion_holds ?? []).map(
-      (hold) => `${hold.only_delays ? 'Delayed' : 'Held'}: ${hold.summary}. ${hold.reason} ${hold.remedy}`,
-    );
-    if (status?.clock_problem !== undefined) texts.push(`Check the time: ${status.clock_problem}.`);
-    for (const text of texts) idsByText.set(text, [...(idsByText.get(text) ?? []), id]);
-  }
-  const lines = [...idsByText].map(
-    ([text, ids]) => `${ids.length === 1 ? 'Node' : 'Nodes'} ${ids.join(', ')}. ${text}`,
-  );
-  const tone = lines.length > 0 && overview.tone === 'good' ? 'careful' : overview.tone;
-  return { ...overview, tone, reasons: [...overview.reasons, ...lines] };
+  const { state, summary: sentence, caught_up: isCaughtUp } = health;
+  const findings = (health.findings ?? []).filter(({ severity }) => severity !== 'info' || !isCaughtUp);
+  // A node of a release up to 0.6.0 has only the reasons.
+  const reasons = health.findings === undefined ? health.reasons : [];
+  const worst = findings[0]?.severity ?? 'advice';
+  if (state === 'unavailable' || worst === 'critical') return { tone: 'bad', sentence, reasons, findings };
+  return {
+    tone: state === 'healthy' && worst === 'advice' ? 'good' : 'careful',
+    sentence,
+    reasons,
+    findings,
+  };
 }
 
 /** Shards that a node is known to lack. Nodes of earlier versions only report their sweep. */
@@ -74,9 +67,6 @@ export function metadataRoleOf({ id, status }: ObservedNode, health: Health | un
   if (!members.includes(id)) return 'none';
   return status?.is_leader === true ? 'leader' : 'member';
 }
-
-/** A fuller disk gets a coloured bar, and a warning if its node reports no watermark. */
-export const FULL_FRACTION = 0.85;
 
 export interface Space {
   /** Undefined for a node of an earlier version, which reports only a fraction. */

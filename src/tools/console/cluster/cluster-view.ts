@@ -1,21 +1,19 @@
-// The Cluster tab, which shows the health verdict, warnings, capacity, nodes, traffic, and the progress of
+// The Cluster tab, which shows the health verdict, findings, capacity, nodes, traffic, and the progress of
 // repair and rebalancing.
 
 import { attempt, note } from '../dialog.ts';
 import { button, h, update, type Child } from '../dom.ts';
 import { clockText, countText, dayText, nameText, spanText } from '../format.ts';
 import { capacitySummary } from './capacity-view.ts';
-import { clusterOverviewOf, withHolds, FULL_FRACTION, reencodingText, spaceOf } from './cluster-overview.ts';
+import { clusterOverviewOf, reencodingText } from './cluster-overview.ts';
 import type { ClusterOverview, ObservedNode } from './cluster-overview.ts';
 import type { ClusterWatch } from './cluster-watch.ts';
 import { hourText, repairCharts, trafficCharts } from './last-hour.ts';
 import { diskTable, nodeTable } from './node-tables.ts';
 
-const DAY_MS = 86_400_000;
 /** The data counts as stale after several failed polls in a row. */
 const STALE_MS = 20_000;
-const CERTIFICATE_SOON_MS = 21 * DAY_MS;
-const METADATA_LOW_PERCENT = 85;
+const TONES = { critical: 'bad', warning: 'careful', unknown: 'careful', advice: 'muted', info: 'muted' };
 
 /** Redraws only what changed, so that keyboard focus and screen readers are not disturbed. */
 export function clusterView(watch: ClusterWatch): HTMLElement {
@@ -24,7 +22,7 @@ export function clusterView(watch: ClusterWatch): HTMLElement {
   const sentence = h('h1', { 'aria-live': 'polite' }, 'Loading the cluster status …');
   const reason = h('div');
   const outlook = h('section', { class: 'outlook' }, sentence, reason);
-  const attention = h('ul', { class: 'attention', hidden: true });
+  const findings = h('ul', { class: 'card findings', 'aria-label': 'Findings', hidden: true });
   const [capacity, table, traffic, progress] = [h('div'), h('div'), h('div'), h('div')];
   const [certificates, counted] = [h('small'), h('small')];
   const disks = diskDetails();
@@ -37,9 +35,9 @@ export function clusterView(watch: ClusterWatch): HTMLElement {
     outlook.className = `outlook ${now.tone}`;
     const details = [...now.reasons, `${stockText(nodes)} Updated at ${clockText(lookedMs)}.`];
     update(reason, ...details.map((line) => h('p', {}, line)));
-    const lines = nodes.flatMap(attentionOf);
-    attention.hidden = lines.length === 0;
-    update(attention, ...lines.map((line) => h('li', {}, line)));
+    const items = findingItems(now);
+    findings.hidden = items.length === 0;
+    update(findings, items);
     const job = reencodingText(nodes).map((line) => h('p', {}, line));
     reencoding.hidden = job.length === 0;
     update(reencoding, h('h2', {}, 'Change of erasure code'), job);
@@ -60,7 +58,7 @@ export function clusterView(watch: ClusterWatch): HTMLElement {
     'div',
     {},
     outlook,
-    attention,
+    findings,
     reencoding,
     h('section', { class: 'card' }, h('h2', {}, 'Capacity'), capacity),
     h(
@@ -97,8 +95,8 @@ function certificateText(nodes: readonly ObservedNode[]): string | undefined {
   return first && `Certificates are valid until ${dayText(first)}`;
 }
 
-function outlookNow({ health, nodes, lookedMs }: ClusterWatch): ClusterOverview {
-  if (Date.now() - lookedMs <= STALE_MS) return withHolds(clusterOverviewOf(health), nodes);
+function outlookNow({ health, lookedMs }: ClusterWatch): ClusterOverview {
+  if (Date.now() - lookedMs <= STALE_MS) return clusterOverviewOf(health);
   const sentence = `The node has not responded since ${clockText(lookedMs)}.`;
   return {
     tone: 'bad',
@@ -159,48 +157,20 @@ function stockText(nodes: readonly ObservedNode[]): string {
   )}.`;
 }
 
-/** The conditions that need an operator, even if the health verdict is good. */
-function attentionOf({ id, status, maintenance }: ObservedNode): readonly string[] {
-  const percent = status?.metadata_used_percent ?? 0;
-  const endsMs = Date.parse(status?.certificate_expires ?? '') - Date.now();
-  const damaged = maintenance?.scrub.damaged ?? 0;
-  const warnings: readonly (readonly [boolean, string])[] = [
-    [percent >= METADATA_LOW_PERCENT, `The metadata storage is ${percent} % full.`],
-    [
-      endsMs < CERTIFICATE_SOON_MS,
-      `Its certificate expires in ${Math.max(0, Math.floor(endsMs / DAY_MS))} days.`,
-    ],
-    ...diskWarningsOf(status),
-    [damaged > 0, `Its last scrub found ${countText(damaged, 'damaged shard')}.`],
-    ...heldOf(maintenance),
-  ];
-  return warnings.filter(([applies]) => applies).map(([, text]) => `Node ${id}: ${text}`);
-}
-
-function diskWarningsOf(status: ObservedNode['status']): readonly (readonly [boolean, string])[] {
-  const isFull = (report: Parameters<typeof spaceOf>[0]): boolean =>
-    (spaceOf(report)?.filled ?? 0) > FULL_FRACTION;
-  if (status?.disks === undefined) return [[isFull(status ?? {}), 'Its disk is nearly full.']];
-  return status.disks.flatMap((disk): readonly (readonly [boolean, string])[] => {
-    const name = `Disk ${disk.disk} (${nameText(disk.path)})`;
-    return [
-      [disk.problem !== undefined, `Disk ${disk.disk}: ${nameText(disk.problem ?? '')}`],
-      [
-        disk.near_full_bytes === undefined
-          ? isFull(disk)
-          : disk.state === 'active' && disk.free_bytes < disk.near_full_bytes,
-        `${name} is nearly full.`,
-      ],
-    ];
-  });
-}
-
-function heldOf(maintenance: ObservedNode['maintenance']): readonly (readonly [boolean, string])[] {
-  const { orphans, lifecycle, copies } = maintenance ?? {};
-  const tasks = [
-    ['Orphaned shards are kept', orphans?.held],
-    ['Lifecycle rules are paused', lifecycle?.held],
-    ['Metadata backups are paused', copies?.held],
-  ] as const;
-  return tasks.map(([what, held = '']) => [held !== '', `${what}: ${held}`]);
+function findingItems({ findings = [] }: ClusterOverview): readonly HTMLElement[] {
+  return findings.map(({ severity, code, message, remedy }) =>
+    h(
+      'li',
+      {},
+      h('span', { class: `state ${TONES[severity]}` }, severity),
+      h(
+        'span',
+        {},
+        h('strong', {}, nameText(message)),
+        ' ',
+        h('code', {}, code),
+        h('p', {}, nameText(remedy)),
+      ),
+    ),
+  );
 }

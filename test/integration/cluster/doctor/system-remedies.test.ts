@@ -10,7 +10,8 @@ import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { systemFiles } from '../../../../src/base/platform/files.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { checkSynchronization } from '../../../../src/cluster/doctor/clocks.ts';
-import { checkCluster } from '../../../../src/cluster/doctor/cluster-checks.ts';
+import { findingsOf } from '../../../../src/cluster/health/findings.ts';
+import { serviceFaultsOf } from '../../../../src/cluster/health/shard-state.ts';
 import { checkFsync } from '../../../../src/cluster/doctor/fsync-latency.ts';
 import { checkDescriptors, checkUdpBuffers } from '../../../../src/cluster/doctor/kernel-limits.ts';
 import { doctorLines } from '../../../../src/tools/cli/commands/doctor.ts';
@@ -73,18 +74,15 @@ test('a low limit of open files', async () => {
   expect(await report()).toMatch(/^ok/);
 });
 
-test('a node that does not answer has its log under the name of the packaged unit', async () => {
+test('a node that is not ready has its log under the name of the packaged unit', async () => {
   const terminal = terminalWith('journalctl', `[ "$1" = -u ]; echo "${resolve('config')}/$2.service"`);
-  let status: object | undefined;
-  const access = { status: async () => status, doctor: async () => ({ kind: 'silent', reason: '' }) };
-  const report = printed(
-    async () => (await checkCluster([1], access, { clock: systemClock, isLocal: () => true }))[0]!.checks,
-  );
+  let status = { ready: false, not_ready: 'it is starting' };
+  const report = async () => findingsOf(serviceFaultsOf({ id: 1, status }))[0]?.remedy ?? '';
   await followRemedy(terminal, report, 'journalctl -u', async ({ run }) => {
     const unit = readFileSync((await run('journalctl')).trim(), 'utf8');
     expect(unit).toMatch(/^ExecStart=.*s3d/m);
     expect(unit).not.toMatch(/^Standard(Output|Error)=(?!journal)/m);
-    status = { ready: true, version: '1.0.0' };
+    status = { ...status, ready: true };
   });
 });
 

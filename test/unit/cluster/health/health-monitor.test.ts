@@ -27,7 +27,8 @@ test('rounds run only while the metrics are scraped, and a late round leaves the
   const monitor = new HealthMonitor({
     configured: [1],
     membership: () => ({ epoch: 1, source: 'metadata', nodes: [{ node: 1, state: 'active', domain: '' }] }),
-    statuses: new StatusCache(async () => {
+    statuses: new StatusCache(async (_node, operation) => {
+      if (operation !== 'AdminStatus') return undefined;
       rounds += 1;
       if (answerMs > 0) await clock.sleep(answerMs);
       return STATUS;

@@ -1,12 +1,10 @@
-// The verdict and `doctor` name what is far slower than its peers, and nothing if all are equally slow.
+// The findings name what is far slower than its peers, and nothing if all are equally slow.
 
 import { expect, test } from '@jest/globals';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
-import { checkCluster } from '../../../../src/cluster/doctor/cluster-checks.ts';
 import { PaceReport } from '../../../../src/cluster/health/pace-report.ts';
 import { healthOf } from '../../../../src/cluster/health/verdict.ts';
 import { validateReply } from '../../../../src/contracts/validators.ts';
-import { TestClock } from '../../../support/test-clock.ts';
 
 const MIB = 1024 * 1024;
 const IDS = [1, 2, 3];
@@ -14,6 +12,7 @@ const WHOLE = {
   ...{ state: 'Follower', ready: true, caught_up: true, ring_epoch: 1, repairs_owed: 0, shards_missing: 0 },
   ...{ lowest_parity: 1, metadata_replicas: 3, metadata_replicas_following: 3, metadata_nodes: IDS },
   unreachable_ports: [],
+  cluster_version: 1,
 };
 
 function reportOf(pace, judgements = {}) {
@@ -27,17 +26,12 @@ const sees = (judgements) => reportOf({}, judgements).fields();
 const rate = (mib, percent = 95) => ({ sendBytesPerSecond: mib * MIB, sendWaitingPercent: percent });
 
 /** Takes the status fields of each node. */
-async function judge(fields) {
+function judge(fields) {
   const nodes = IDS.map((id) => ({ id, status: { ...WHOLE, ...fields[id - 1] } }));
   const members = IDS.map((node) => ({ node, state: 'active', domain: '', address: '' }));
   const health = healthOf({ nodes, membership: { epoch: 1, source: 'metadata', nodes: members } });
   expect(validateReply('AdminHealth', health)).toBeUndefined();
-  const access = {
-    status: async (id) => nodes[id - 1].status,
-    doctor: async () => ({ kind: 'answer', result: { time_ms: 0, checks: [] } }),
-  };
-  const reports = await checkCluster(IDS, access, { clock: new TestClock(), isLocal: () => false });
-  return { health, problems: reports.map(({ checks }) => checks.filter(({ result }) => result !== 'ok')) };
+  return health;
 }
 
 test.each([
@@ -51,10 +45,10 @@ test.each([
   ['full links', [sees({ 2: rate(1), 3: rate(0.7) })]],
   ['a link whose peers have no figure', [sees({ 3: rate(1) })]],
   ['the rate of a silent node', [sees({ 2: rate(10), 3: { ...rate(0.1), fault: 'silent' } })]],
-])('nothing is reported for %s', async (_name, fields) => {
-  const { health, problems } = await judge(fields);
+])('nothing is reported for %s', (_name, fields) => {
+  const health = judge(fields);
   expect(health).toMatchObject({ state: 'healthy', reasons: [] });
-  expect(problems.flat()).toEqual([]);
+  expect(health.findings).toEqual([]);
 });
 
 const TOO_SLOW = sees({ 3: { fault: 'slow', reason: 'it serves 9 KiB/s' } });
@@ -63,16 +57,16 @@ const HEALTHY = { state: 'healthy', failures_tolerated: 1, caught_up: true };
 const DEGRADED = { state: 'degraded', failures_tolerated: 0, caught_up: false };
 
 test.each([
-  [/^Disk 1 of node 3 .* 60 ms, against 2 ms/, [disk(1), disk(2), disk(60)], HEALTHY, 'warning'],
-  [/metadata disk of node 3 .* 101 ms, against 1 ms/, [{}, {}, metadataDisk(100.4, 0)], HEALTHY, 'warning'],
-  [/link to node 3 .* 1.0 MiB\/s from node 1/, [sees({ 2: rate(1, 5), 3: rate(1) })], HEALTHY, 'warning'],
-  [/replica of node 3 is 12 s behind/, [{}, {}, LAGGING], DEGRADED, 'warning'],
-  [/^Node 3 counts as failed.* 9 KiB\/s/, [TOO_SLOW, TOO_SLOW], DEGRADED, 'failed'],
-])('both report %s', async (text, fields, verdict, result) => {
-  const { health, problems } = await judge(fields);
+  [/^Disk 1 of node 3 .* 60 ms, against 2 ms/, [disk(1), disk(2), disk(60)], HEALTHY, 'advice'],
+  [/metadata disk of node 3 .* 101 ms, against 1 ms/, [{}, {}, metadataDisk(100.4, 0)], HEALTHY, 'advice'],
+  [/link to node 3 .* 1.0 MiB\/s from node 1/, [sees({ 2: rate(1, 5), 3: rate(1) })], HEALTHY, 'advice'],
+  [/replica of node 3 is 12 s behind/, [{}, {}, LAGGING], DEGRADED, 'advice'],
+  [/^Node 3 counts as failed.* 9 KiB\/s/, [TOO_SLOW, TOO_SLOW], DEGRADED, 'critical'],
+])('a finding says %s', (text, fields, verdict, severity) => {
+  const health = judge(fields);
   expect(health).toMatchObject({ ...verdict, slow_nodes: [3] });
   expect(health.reasons.filter((reason) => text.test(reason))).toHaveLength(1);
-  expect(problems).toMatchObject([[], [], [{ result, detail: expect.stringMatching(text) }]]);
+  expect(health.findings[0]).toMatchObject({ severity, nodes: [3] });
 });
 
 test('a lag near the limit does not make a replica count and stop counting in turn', () => {

@@ -135,9 +135,9 @@ describe('with RS(2,1) on three nodes', () => {
     expect(health.reasons).toEqual([expect.stringMatching(/have 0 parity shards, although new ones get 1/)]);
   });
 
-  test('a member outside the ring counts only while each node takes the ring from its file', () => {
+  test('a member outside the ring costs tolerance only while each node takes the ring from its file', () => {
     const nodes = [...[1, 2, 3].map((id) => up(id)), down(4)];
-    expect(brief(verdict(nodes, { outside: [4] }))).toEqual(['healthy', 1, true]);
+    expect(brief(verdict(nodes, { outside: [4] }))).toEqual(['degraded', 1, true]);
     expect(brief(verdict(nodes, { outside: [4], source: 'configuration' }))).toEqual(['degraded', 0, false]);
   });
 });
@@ -192,8 +192,10 @@ describe('with RS(3,2) on five nodes', () => {
   test('failure domains that the cluster cannot lose are named', () => {
     const nodes = FIVE.map((id) => up(id, { ...WIDE, metadata_nodes: FIVE, critical_domains: ['a'] }));
     expect(verdict(nodes, { domains: { 1: 'a', 2: 'a', 3: 'a', 4: 'b', 5: 'b' } }).reasons).toEqual([
-      'Some objects become unreadable if all of failure domain a fails.',
-      'The metadata loses its quorum if all of failure domain a fails (nodes 1, 2, 3).',
+      expect.stringContaining('Some objects become unreadable if all of failure domain a fails.'),
+      expect.stringContaining(
+        'The metadata loses its quorum if all of failure domain a fails (nodes 1, 2, 3).',
+      ),
     ]);
   });
 });
@@ -412,7 +414,7 @@ describe('full storage', () => {
   ])('metadata with %j degrades the cluster, but does not delay a restart', (report, remedy) => {
     const health = verdict([1, 2, 3].map((id) => up(id, report)));
     expect(brief(health)).toEqual(['degraded', 1, true]);
-    expect(health.summary).toContain('Storage for new objects is full.');
+    expect(health.findings[0].code).toBe('metadata-full');
     expect(health.reasons).toEqual([expect.stringContaining(remedy)]);
   });
 
@@ -454,7 +456,7 @@ describe('full storage', () => {
 
   test('a disk that refuses writes is not healthy, although it has room', () => {
     const { state, reasons } = verdict([up(1, { disks: [{ ...disk('active'), refusal: 'refuses.' }] })]);
-    expect([state, reasons[0]]).toEqual(['degraded', 'Disk 1 of node 1 refuses.']);
+    expect([state, reasons[0]]).toEqual(['degraded', expect.stringContaining('Disk 1 of node 1 refuses.')]);
   });
 
   test('it is named beside a failed disk, and after the reasons that delay a restart', () => {

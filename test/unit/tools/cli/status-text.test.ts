@@ -20,35 +20,26 @@ function node(id, reply, more = {}) {
 
 function linesOf(nodes, health = {}, members = []) {
   const membership = { nodes: members };
-  return statusLines({ nodes, health: { ...HEALTHY, ...health }, membership, hasConfig: true });
+  return statusLines({ nodes, health: { ...HEALTHY, ...health }, membership, hasConfig: true }, true);
 }
 
-test('a node that serves no S3 is named first, although no data is missing', () => {
-  const lines = linesOf([node(1, {}), node(2, {}, { ready: false, condition: 'without S3' })]);
-  expect(lines[0]).toMatch(/^Degraded: node 2 cannot serve requests/);
-  expect(lines.join('\n')).not.toContain('Healthy');
-});
-
-test('each node has its place, disks and conflicts below its line', () => {
+test('each node has its place and disks below its line', () => {
   const disk = { state: 'active', capacity_bytes: 100 * GIB, used_bytes: GIB, free_bytes: 90 * GIB };
   const disks = [
     { ...disk, disk: 1, path: '/a' },
     { ...disk, disk: 2, path: '/b', state: 'failed', capacity_bytes: 0, problem: 'EIO' },
   ];
-  const status = { version: '1.2.3', commit: 'abc1234', disks, config_conflicts: ['[rs] differs.'] };
+  const status = { version: '1.2.3', commit: 'abc1234', disks };
   const lines = linesOf([node(2, status)], {}, [{ node: 2, state: 'active', domain: 'rack-b' }]);
-  expect(lines[1]).toContain('The configuration of node 2 disagrees');
-  expect(lines.slice(lines.indexOf('node 2  ready') + 1).slice(0, 4)).toEqual([
+  expect(lines.slice(lines.indexOf('node 2  ready') + 1).slice(0, 3)).toEqual([
     '  address 10.0.0.2  version 1.2.3  commit abc1234  domain rack-b  metadata role none',
     '  disk 1  /a  active  1.0 GiB used, 90.0 GiB free of 100 GiB',
     '  disk 2  /b  FAILED  EIO',
-    '  configuration conflict: [rs] differs.',
   ]);
 });
 
-test('an upgrade that is not finalized is named, and an earlier release has no commit', () => {
+test('an earlier release has no commit', () => {
   const lines = linesOf([node(1, { version: '0.1.0', cluster_version: undefined })]);
-  expect(lines[1]).toMatch(/^Upgrade: not finalized/);
   expect(lines).toContain('  address 10.0.0.1  version 0.1.0  commit unknown  metadata role replica');
 });
 
@@ -59,7 +50,6 @@ test('capacity says when it leaves out a node, and a node that is down keeps its
     used_bytes: 0,
     free_bytes: GIB,
     available_bytes: GIB / 2,
-    unusable_bytes: GIB,
     nodes_reporting: 1,
   };
   const nodes = [
@@ -68,9 +58,9 @@ test('capacity says when it leaves out a node, and a node that is down keeps its
   ];
   expect(linesOf(nodes, { state: 'degraded', capacity })).toEqual(
     expect.arrayContaining([
-      'Capacity of the 1 node that answered: 3.0 GiB raw, 2.0 GiB usable with RS(2,1), 0 B used, 1.0 GiB free.',
-      expect.stringMatching(/^ {2}Up to 512(\.0)? MiB of further objects fit/),
-      expect.stringMatching(/^ {2}1.0 GiB of disk space cannot be used: .* full at 2.0 GiB of objects/),
+      'Stored: 0 objects, in 0 B on the disks of the 1 node that answered.',
+      'Capacity: 3.0 GiB raw, 2.0 GiB usable with RS(2,1), 0 B used, 1.0 GiB free.',
+      'Still fits: up to 512 MiB.',
       '  address 10.0.0.1  metadata role replica',
     ]),
   );
@@ -85,7 +75,7 @@ test('rebalancing and drains are shown only while they last', () => {
   expect(linesOf([node(1, {})])[1]).toBe('');
 });
 
-test('re-encoding is shown until every node has finished, with the reason if one waits', () => {
+test('re-encoding is shown until every node has finished', () => {
   const done = node(1, { reencoding: { state: 'done' } });
   const reencoding = {
     state: 'waiting',
@@ -94,20 +84,17 @@ test('re-encoding is shown until every node has finished, with the reason if one
     problem: 'Node 3 is down.',
   };
   const running = node(2, { reencoding: { state: 'running' } });
-  expect(linesOf([done, running, node(4, { reencoding })]).slice(1, 3)).toEqual([
+  expect(linesOf([done, running, node(4, { reencoding })]).slice(1, 2)).toEqual([
     expect.stringMatching(/^Re-encoding: waiting, 5 objects \(1\.0 GiB\) left\./),
-    '  Node 3 is down.',
   ]);
   expect(linesOf([done]).join()).not.toContain('Re-encoding');
 });
 
-test('the shared NATS system is reported only for nodes that have one, and leaves the verdict alone', () => {
+test('the shared NATS system is reported only for nodes that serve it', () => {
   const lost = { shared_nats_up: false, shared_nats_problem: 'the connection was lost' };
   const lines = linesOf([node(1, { shared_nats_up: true }), node(2, lost), node(3, {})]);
-  expect(lines[0]).toBe(HEALTHY.summary);
   expect(lines.filter((line) => line.includes('shared NATS'))).toEqual([
     'The shared NATS system is served by node 1.',
-    'Node 2 does not serve the shared NATS system: the connection was lost.',
   ]);
 });
 
@@ -124,7 +111,9 @@ test('deleted data is shown with the time at which it becomes free', () => {
     ...{ live_bytes: 5 * GIB, waiting_bytes: 4 * GIB, waiting_seconds: 300, reserved_bytes: 0 },
     ...{ dead_bytes: 6 * GIB, due_bytes: 3 * GIB, due_seconds: 20, stuck_bytes: GIB },
   };
-  const lines = linesOf([node(1, { disks: [disk] })]);
+  const lines = linesOf([node(1, { disks: [disk] })], {
+    capacity: { raw_bytes: 0, usable_bytes: 0, used_bytes: 0, free_bytes: 0 },
+  });
   expect(lines.filter((line) => line.includes('deleted data'))).toEqual([
     expect.stringMatching(/4.0 GiB .* reclaim grace, which ends in about 5 min/),
     expect.stringMatching(/3.0 GiB .* compaction .* in about 20 s/),

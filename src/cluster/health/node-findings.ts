@@ -1,0 +1,148 @@
+// Detects the faults that nodes report of themselves, and that cost no tolerance of failures.
+
+import { releaseText } from '../../base/platform/version.ts';
+import { checkExpiry, RENEW } from '../doctor/certificates.ts';
+import { declareFindings, detected, type Detection } from './findings.ts';
+import { nodeList } from './phrases.ts';
+import type { NodeObservation } from './shard-state.ts';
+
+type Status = NonNullable<NodeObservation['status']>;
+
+export const CONFLICT_REMEDY = 'Afterwards, confirm it with `predastore config check`.';
+
+const finding = declareFindings({
+  overloaded: {
+    severity: 'critical',
+    meaning: 'A node answers with SlowDown.',
+    remedy: 'Spread the clients over more nodes, or give this one more memory, CPUs or file descriptors.',
+  },
+  'vault-unavailable': {
+    severity: 'critical',
+    meaning: 'Requests fail for objects whose keys Vault wraps.',
+    remedy: 'Start and unseal Vault, or correct the address and the login under [vault].',
+  },
+  'shared-nats-unavailable': {
+    severity: 'critical',
+    meaning: 'Clients of the shared NATS system get no answer from a node.',
+    remedy: 'Start the servers of that system, or correct the login and the permissions of the node.',
+  },
+  'certificate-expired': {
+    severity: 'critical',
+    meaning: 'Clients refuse the S3 certificate of a node.',
+    remedy: RENEW,
+    check: 'certificates',
+  },
+  'certificate-expiring': {
+    severity: 'warning',
+    meaning: 'The S3 certificate of a node expires soon.',
+    remedy: RENEW,
+    check: 'certificates',
+  },
+  'view-damaged': {
+    severity: 'warning',
+    meaning: "A node's view of the metadata is corrupt, or the views differ.",
+    remedy:
+      'Start every node, and check that disk. If this lasts, see "Damaged views" in docs/guide/recovery.md.',
+  },
+  'clock-wrong': {
+    severity: 'warning',
+    meaning: 'The clock of a node differs from those of the other machines.',
+    remedy: 'Correct its time, and synchronize it with NTP.',
+    check: 'clock',
+  },
+  'deletions-held': {
+    severity: 'warning',
+    meaning: 'Automatic deletions wait until you take the step that the finding names.',
+    remedy: 'Watch the free space meanwhile.',
+  },
+  'config-conflict': {
+    severity: 'warning',
+    meaning: 'The file of a node needs the change or the restart that the finding names.',
+    remedy: CONFLICT_REMEDY,
+    check: 'configuration',
+  },
+  'spinifex-probe': {
+    severity: 'warning',
+    meaning: 'Spinifex cannot probe a node.',
+    remedy: 'Correct that, because Spinifex moves no VMs to its host meanwhile.',
+    check: 'ports',
+  },
+  'no-native-core': {
+    severity: 'advice',
+    meaning: 'A node runs without the native core.',
+    remedy: 'The node is slower until you restart it with the core.',
+    check: 'versions',
+  },
+  'mixed-versions': {
+    severity: 'advice',
+    meaning: 'The nodes run different releases.',
+    remedy: 'Complete the rolling upgrade: see `predastore upgrade status`.',
+    check: 'versions',
+  },
+  'upgrade-unfinished': {
+    severity: 'advice',
+    meaning: 'The cluster does not use the formats of its release yet.',
+    remedy: '"predastore upgrade status" shows the next step.',
+    check: 'versions',
+  },
+});
+
+export function nodeFindingsOf(nodes: readonly NodeObservation[], nowMs: number): readonly Detection[] {
+  /** Nodes that report the same text share one finding. */
+  const shared = (
+    code: Parameters<typeof finding>[0],
+    subject: string,
+    textsOf: (status: Partial<Status>) => string | readonly string[] | undefined,
+  ): readonly Detection[] => {
+    const ids = new Map<string, readonly number[]>();
+    for (const { id, status, gateway } of nodes)
+      for (const text of [textsOf(status ?? gateway ?? {}) ?? []].flat())
+        ids.set(text, [...(ids.get(text) ?? []), id]);
+    return [...ids].map(([text, same]) => finding(code, same, `${subject} ${nodeList(same)}: ${text}`));
+  };
+  return [
+    ...shared('overloaded', 'Requests are refused by', (status) => status.pressure),
+    ...shared('vault-unavailable', 'Vault cannot be used by', (status) => status.vault_problem),
+    ...shared('shared-nats-unavailable', 'Shared NATS is not served by', (one) => one.shared_nats_problem),
+    ...shared('clock-wrong', 'Check the time on', (status) => status.clock_problem),
+    ...nodes.flatMap((node) => detected(certificateFinding(node, nowMs), viewFinding(node))),
+    ...shared('deletions-held', 'Held on', (status) => holdsOf(status, false)),
+    ...shared('deletions-held', 'Delayed on', (status) => holdsOf(status, true)),
+    ...shared('config-conflict', 'Check the configuration of', (status) => status.config_conflicts),
+    ...shared('spinifex-probe', 'Spinifex cannot probe', (status) => status.node_status_problem),
+    ...shared('no-native-core', 'The native core is not loaded on', (status) => status.native_core_problem),
+    ...upgradeFindings(nodes.flatMap(({ status }) => status ?? [])),
+  ];
+}
+
+function holdsOf({ deletion_holds: holds = [] }: Partial<Status>, onlyDelays: boolean): readonly string[] {
+  return holds
+    .filter((hold) => hold.only_delays === onlyDelays)
+    .map(({ summary, reason, remedy }) => `${summary}. ${reason} ${remedy}`);
+}
+
+function certificateFinding({ id, status }: NodeObservation, nowMs: number): Detection | undefined {
+  if (status?.certificate_expires === undefined) return undefined;
+  const expiresMs = Date.parse(status.certificate_expires);
+  const { result, detail } = checkExpiry(`The certificate of node ${id}`, expiresMs, nowMs);
+  if (result === 'ok') return undefined;
+  return finding(result === 'failed' ? 'certificate-expired' : 'certificate-expiring', [id], detail);
+}
+
+/** Nodes of releases up to 0.6.0 name the damage only in their readiness check. */
+function viewFinding({ id, status, caveat = '' }: NodeObservation): Detection | false {
+  const text = `The metadata view of node ${id} is corrupt, or differs from that of another node.`;
+  const isDamaged = status?.view_damaged ?? caveat.includes('view is corrupt');
+  return isDamaged && finding('view-damaged', [id], text);
+}
+
+function upgradeFindings(statuses: readonly Status[]): readonly Detection[] {
+  const releases = [...new Set(statuses.map(releaseText))].sort();
+  const open = statuses.filter(({ state }) => state !== 'Fenced');
+  const isUnfinished =
+    open.length > 0 && open.every((one) => (one.cluster_version ?? 0) < (one.cluster_version_max ?? 1));
+  return detected(
+    releases.length > 1 && finding('mixed-versions', [], `The nodes run ${releases.join(' and ')}.`),
+    isUnfinished && finding('upgrade-unfinished', [], 'Upgrade: not finalized.'),
+  );
+}

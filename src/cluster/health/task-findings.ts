@@ -1,0 +1,142 @@
+// Detects background work that has stopped or fallen behind: repair, scrubs, backups, re-encoding,
+// replication and webhooks.
+
+import { DAY_MS } from '../../base/platform/clock.ts';
+import type { ReplyOf } from '../../contracts/operations.ts';
+import { declareFindings, detected, general, type Detection } from './findings.ts';
+import { counted } from './phrases.ts';
+import type { NodeObservation } from './shard-state.ts';
+
+export type Webhooks = ReplyOf<'AdminListWebhooks'>['webhooks'];
+
+const BACKLOG_AGE_MAX_MS = DAY_MS / 4;
+const SCRUB_AGE_MAX_MS = 60 * DAY_MS;
+/** Leaving out delete markers or existing objects is usually intended. */
+const UNINTENDED_EXCLUSIONS = ['no-access', 'sse-kms', 'sse-c'];
+
+const finding = declareFindings({
+  'task-failed': {
+    severity: 'critical',
+    meaning: 'An error has ended a background task.',
+    remedy: 'Restart the node.',
+  },
+  'repair-failing': {
+    severity: 'warning',
+    meaning: 'A node cannot rebuild some of its shards.',
+    remedy: 'Correct the other findings, or search its log for "a shard cannot be rebuilt yet".',
+  },
+  'backup-failing': {
+    severity: 'warning',
+    meaning: 'A node cannot back up its metadata.',
+    remedy: 'Remove the cause, and run "predastore tasks start backups".',
+  },
+  'reencoding-stalled': {
+    severity: 'warning',
+    meaning: 'Stored objects cannot get their new code or class.',
+    remedy: 'The work continues once you have removed the cause.',
+  },
+  'replication-failed': {
+    severity: 'warning',
+    meaning: 'Another site has refused versions.',
+    remedy:
+      'Remove the causes that "predastore replication list --state failed" shows, and run "predastore replication retry".',
+  },
+  'replication-paused': {
+    severity: 'warning',
+    meaning: 'Replication is paused.',
+    remedy: 'Run "predastore replication resume".',
+  },
+  'replication-behind': {
+    severity: 'warning',
+    meaning: 'A version has waited for six hours.',
+    remedy: 'Check the other site, the link to it, and its rate limit.',
+  },
+  'replication-excluded': {
+    severity: 'warning',
+    meaning: 'Some versions cannot be replicated.',
+    remedy: '"predastore replication list --state excluded" names them, each with its remedy.',
+  },
+  'webhook-behind': {
+    severity: 'warning',
+    meaning: 'A webhook has an event that is six hours old, or drops events.',
+    remedy: 'Repair the receiver, or remove the webhook.',
+  },
+  'webhook-failing': {
+    severity: 'advice',
+    meaning: 'The last delivery to a webhook has failed, and is retried.',
+    remedy: 'Check the receiver.',
+  },
+  'shards-damaged': {
+    severity: 'advice',
+    meaning: 'The last scrub found damaged shards, which repair rebuilds.',
+    remedy: 'Check the disks of the node, and replace one whose errors continue.',
+    check: 'disks',
+  },
+  'scrub-late': {
+    severity: 'advice',
+    meaning: 'A node has not completed a scrub for two months.',
+    remedy: 'Raise the setting scrub.max_mib_per_second.',
+  },
+});
+
+/** An empty time stands for "never", and is not old. */
+function isOlder(time: string, limitMs: number, nowMs: number): boolean {
+  return nowMs - Date.parse(time) > limitMs;
+}
+
+export function taskFindingsOf({ id, status, work }: NodeObservation, nowMs: number): readonly Detection[] {
+  if (work === undefined) return [];
+  if (work === 'silent')
+    return [general('not-reported', [id], `Node ${id} does not report its background tasks.`)];
+  const { tasks = [], repair, scrub, copies = { held: '' } } = work;
+  const own = (code: Parameters<typeof finding>[0], text: string) =>
+    finding(code, [id], `Node ${id} ${text}`);
+  const isFailing = repair.sweep_failed > 0 && status?.caught_up !== true;
+  return detected(
+    ...tasks.map(({ name, state }) => state === 'failed' && own('task-failed', `has stopped "${name}".`)),
+    isFailing && own('repair-failing', `could not rebuild ${counted(repair.sweep_failed, 'shard')}.`),
+    copies.held !== '' && own('backup-failing', `cannot back up its metadata: ${copies.held}`),
+    scrub.damaged > 0 && own('shards-damaged', `found ${counted(scrub.damaged, 'damaged shard')}.`),
+    isOlder(scrub.completed, SCRUB_AGE_MAX_MS, nowMs) &&
+      own('scrub-late', `completed its last scrub on ${scrub.completed.slice(0, 10)}.`),
+  );
+}
+
+/** For a cluster that has caught up, because re-encoding also waits for repair. */
+export function reencodingFindingsOf(nodes: readonly NodeObservation[]): readonly Detection[] {
+  const waiting = nodes
+    .flatMap(({ status }) => status?.reencoding ?? [])
+    .flatMap((report) => [report, ...(report.classes ?? [])])
+    .find(({ state }) => state === 'waiting');
+  if (waiting === undefined) return [];
+  return [finding('reencoding-stalled', [], `Re-encoding cannot continue. ${waiting.problem ?? ''}`)];
+}
+
+/** Only the node that replicates reports any counts. */
+export function replicationFindingsOf({ status }: NodeObservation, nowMs: number): readonly Detection[] {
+  if (status?.replication === undefined) return [];
+  const { state, oldest, problem, failed_versions: failed = 0, excluded = {} } = status.replication;
+  return detected(
+    failed > 0 &&
+      finding('replication-failed', [], `Other sites have refused ${counted(failed, 'version')}.`),
+    state === 'paused' && finding('replication-paused', []),
+    isOlder(oldest, BACKLOG_AGE_MAX_MS, nowMs) &&
+      finding('replication-behind', [], `A version from ${oldest} is not replicated yet. ${problem}`),
+    UNINTENDED_EXCLUSIONS.some((cause) => (excluded[cause] ?? 0) > 0) && finding('replication-excluded', []),
+  );
+}
+
+/** A string says why the webhooks could not be listed. */
+export function webhookFindingsOf(webhooks: Webhooks | string, nowMs: number): readonly Detection[] {
+  if (typeof webhooks === 'string')
+    return [general('not-reported', [], `The state of the webhooks is unknown: ${webhooks}`)];
+  return webhooks.flatMap(
+    ({ name, backlog, dropped, failure, oldest_event: oldest = '', last_drop: drop }) => {
+      const drops = failure !== undefined && drop !== undefined && !isOlder(drop, BACKLOG_AGE_MAX_MS, nowMs);
+      const cause = failure === undefined ? 'is slow' : `fails (${failure})`;
+      const text = `Webhook ${name} ${cause}, with ${counted(backlog, 'event')} waiting and ${dropped} dropped.`;
+      if (drops || isOlder(oldest, BACKLOG_AGE_MAX_MS, nowMs)) return finding('webhook-behind', [], text);
+      return failure === undefined ? [] : finding('webhook-failing', [], text);
+    },
+  );
+}
