@@ -1,7 +1,7 @@
 // Follows the remedy that a message prints, as an operator would: it copies the command from the output, runs
 // it in a shell, and sees the message go.
 //
-//   await followRemedy(machine, 'status', 'Upgrade: not finalized', async ({ run }) => {
+//   await followRemedy(machine, 'status', 'shows the next step', async ({ run }) => {
 //     await run('predastore upgrade status');
 //   });
 //

@@ -58,7 +58,9 @@ test(
     const { code, text } = await cluster.predastore('check', '--json');
     const { state, problems } = JSON.parse(text);
     // These depend on the machine that runs the test.
-    expect(problems.filter((one) => !/% free|metadata storage|An fsync/.test(one.text))).toEqual([]);
+    expect(problems.filter((one) => !/has only .* free|metadata storage|An fsync/.test(one.text))).toEqual(
+      [],
+    );
     expect(state).toBe(['ok', 'warning', 'critical'][code]);
     await expectCheck(3, 'UNKNOWN - Unknown option', '--nonsense');
     await cluster.pause(3);
@@ -98,9 +100,9 @@ test(
     expect(code).toBe(1);
     expect(text).toMatch(/^failed +cluster: This command cannot reach the cluster/m);
     expect(text).toMatch(
-      new RegExp(`^failed +node 1, files: ${key} has mode 0644.*\\n.*chmod 600 ${key}`, 'm'),
+      new RegExp(`^failed +nodes 1, 2, 3, files: ${key} has mode 0644.*\\n.*chmod 600 ${key}`, 'm'),
     );
-    expect(text).toMatch(/^failed +node 1, ports: Node 2 refuses/m);
+    expect(text).toMatch(/^failed +nodes 1, 3, ports: Node 2 refuses/m);
   },
   TIMEOUT_MS,
 );

@@ -100,7 +100,9 @@ test(
     expect((await cluster.predastore('rs')).text).toMatch(
       /No stored object has another code[^]*Full copies 1\+1 {2}4/,
     );
-    expect((await cluster.predastore('status')).text).toMatch(/usable with RS\(2,1\) or .* as full copies/);
+    expect((await cluster.predastore('status', '--verbose')).text).toMatch(
+      /usable with RS\(2,1\) or .* as full copies/,
+    );
   },
   LIMIT_MS,
 );

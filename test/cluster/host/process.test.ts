@@ -179,7 +179,7 @@ test('a cluster is operated remotely, with its configuration and key or with an 
   const variables = Object.fromEntries(
     [...text.matchAll(/^export (PREDASTORE_\w+)=(.*)$/gm)].map(([, ...pair]) => pair),
   );
-  expect(elsewhere(['status'], variables)).toEqual({
+  expect(elsewhere(['status', '--verbose'], variables)).toEqual({
     code: 0,
     text: expect.stringMatching(/^node 3 {2}ready[^]*native core/m),
   });
@@ -240,7 +240,9 @@ test('status says why a node cannot use Vault', async () => {
   const single = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0, config });
   try {
     await until(async () => !(await single.predastore('status')).text.includes('not been checked yet'));
-    expect((await single.predastore('status')).text).toContain('Node 1 cannot use Vault: Vault is sealed.');
+    expect((await single.predastore('status')).text).toMatch(
+      /critical +Vault cannot be used by node 1: Vault is sealed\./,
+    );
   } finally {
     await single.close();
     sealed.close();

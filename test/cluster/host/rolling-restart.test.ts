@@ -61,8 +61,11 @@ test('the next node may restart once all have caught up', async () => {
   await followRemedy(
     terminalOf(cluster),
     'status',
-    'unreadable until a node or a disk returns',
+    'Start the nodes and mount the disks',
     async ({ run }) => {
+      expect((await cluster.predastore('status')).text).toContain(
+        'unreadable until a node or a disk returns',
+      );
       expect(await run('predastore lost list')).toMatch(/^unavailable +kept .*meanwhile/m);
       await cluster.restart(3);
     },
@@ -82,7 +85,7 @@ test('a node with an empty disk has not caught up until it has rebuilt its shard
 test('status and the metrics show the same verdict', async () => {
   await until(async () => (await cluster.ask(1, 'AdminHealth')).caught_up, 90_000);
   expect(await cluster.probe(1, '/-/metrics')).toMatch(/^predastore_cluster_failures_tolerated\S* 1$/m);
-  expect(await cluster.predastore('status', '--caught-up')).toEqual({
+  expect(await cluster.predastore('status', '--caught-up', '--verbose')).toEqual({
     code: 0,
     text: expect.stringMatching(
       /^Healthy: the cluster tolerates 1 node failure[^]*replicas are on nodes 1, 2, 3\./,

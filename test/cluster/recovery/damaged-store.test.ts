@@ -77,7 +77,7 @@ test('one machine whose server skips the metadata stream', async () => {
   await followRemedy(first, 'status', 'the metadata is lost', async (remedy) => {
     for (const report of ['status', 'doctor']) {
       const { stdout } = await first.predastore(report);
-      expect(stdout).toMatch(/the metadata is lost.*"predastore recover"/);
+      expect(stdout).toMatch(/the metadata is lost.*(\n +.*)?"predastore recover"/);
       expect(stdout).not.toMatch(/does not answer|firewall/);
     }
     await recoverAfterPlan(remedy, first);

@@ -47,7 +47,7 @@ async function rebuildIndex({ message, run }: PrintedRemedy): Promise<void> {
   await machine.stop();
   await run('s3d rebuild-index');
   await machine.start();
-  expect((await machine.predastore('status')).stdout).toContain(`${disk}  active`);
+  expect((await machine.predastore('status', '--verbose')).stdout).toContain(`${disk}  active`);
 }
 
 beforeAll(async () => {
@@ -69,6 +69,21 @@ afterEach(expectObjects);
 afterAll(async () => {
   await machines.close();
   await rm(mounts, { recursive: true });
+});
+
+test('a directory for backups that cannot be created', async () => {
+  const directory = join(machine.nodeDir, 'metadata-copies');
+  await rm(directory, { recursive: true, force: true });
+  await writeFile(directory, '');
+  await machine.json('tasks', 'start', 'backups');
+  await followRemedy(machine, 'status', 'Remove the cause, and run', async ({ run }) => {
+    expect((await machine.predastore('status')).stdout).toMatch(
+      /cannot back up its metadata: .*metadata-copies/,
+    );
+    await rm(directory);
+    await run('predastore tasks start backups');
+  });
+  expect(await readdir(directory)).not.toEqual([]);
 });
 
 test('an index with damaged sidecar marks', async () => {

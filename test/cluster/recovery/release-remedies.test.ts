@@ -120,5 +120,7 @@ testWithCore('a clone whose native core is damaged', async () => {
     await machine.stop();
     await machine.start();
   });
-  expect((await machine.predastore('status')).stdout).toContain('The native core is loaded on node 1');
+  expect((await machine.predastore('status', '--verbose')).stdout).toContain(
+    'The native core is loaded on node 1',
+  );
 });

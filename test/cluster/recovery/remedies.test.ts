@@ -9,10 +9,11 @@ import { CreateBucketCommand, ListBucketsCommand, PutObjectCommand } from '@aws-
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { METADATA_STREAM, VERSION_SUBJECT } from '../../../src/metadata/subjects.ts';
 import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
-import { TestCluster } from '../../support/cluster.ts';
+import { clusterAccess } from '../../../src/tools/cli/commands/cluster-access.ts';
+import { nodeBusOf, TestCluster } from '../../support/cluster.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
 import { followRemedy, systemctlOf, terminalOf } from '../../support/remedies.ts';
-import { until } from '../../support/until.ts';
+import { until, untilValue } from '../../support/until.ts';
 
 jest.setTimeout(400_000);
 
@@ -70,7 +71,7 @@ describe('on machines of init and join', () => {
     await first.stop();
     await followRemedy(first, 'status', 'For the cause, run', async ({ run }) => {
       expect(await run('predastore doctor', { code: 1 })).toContain('The node is not running.');
-      await first.start();
+      await run('systemctl', { on: systemctlOf(first) });
     });
   });
 
@@ -182,7 +183,7 @@ describe('on machines of init and join', () => {
     await second.join(first);
     await first.json(...WAIT);
     await pullDisk();
-    await followRemedy(second, 'status', 'for the cause, and replace it', async ({ run }) => {
+    await followRemedy(second, 'status', 'shows when it is active again', async ({ run }) => {
       expect(await run('predastore disk list')).toContain('holds no store');
       await followRemedy(second, 'status', 'Mount the disk, or run', (inner) => inner.run('predastore'));
     });
@@ -254,10 +255,17 @@ describe('in a cluster of configuration files', () => {
   test('a node that is not ready', async () => {
     await succeeds(...WAIT);
     await Promise.all([cluster.stop(2), cluster.stop(3)]);
-    await followRemedy(terminal, 'doctor', 'Correct the other failures first', async ({ run }) => {
-      expect(await run('predastore status', { code: 1 })).toContain('Node 2 does not answer.');
-      await Promise.all([cluster.restart(2), cluster.restart(3)]);
+    const doctor = async () => (await cluster.predastore('doctor')).text;
+    const remedy = 'Correct the other findings too';
+    expect(await untilValue(doctor, (text) => text.includes(remedy), 120_000)).toContain(
+      'Node 2 does not answer.',
+    );
+    expect(await cluster.predastore('status')).toEqual({
+      code: 1,
+      text: expect.stringContaining('Node 2 does not answer.'),
     });
+    await Promise.all([cluster.restart(2), cluster.restart(3)]);
+    await untilValue(doctor, (text) => !text.includes(remedy), 120_000);
   });
 
   test('a metadata member that is down, and files that name other members', async () => {
@@ -289,23 +297,28 @@ describe('in a cluster of configuration files', () => {
 });
 
 test('an upgrade that is not finalized', async () => {
-  const cluster = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0 });
+  const machines = await Machines.create();
   try {
-    const [terminal, disk] = [terminalOf(cluster), join(cluster.directory, 'disk')];
+    const machine = machines.add();
+    await machine.init();
+    const disk = join(machine.directory, 'disk');
     await mkdir(disk);
-    expect(await cluster.predastore('disk', 'add', disk, '--node', '1')).toMatchObject({ code: 0 });
+    await machine.json('disk', 'add', disk);
     // Earlier releases have no version record.
-    const bus = await cluster.nodeBus();
+    const bus = await nodeBusOf(clusterAccess({ flags: { 'config-dir': machine.configDir } }));
     const deletion = { subject: VERSION_SUBJECT, payload: new Uint8Array(), messageId: 'deletion' };
     await new StreamClient(bus.control, METADATA_STREAM).append(deletion, 5_000).finally(() => bus.close());
-    await followRemedy(terminal, 'status', 'Upgrade: not finalized', async ({ run }) => {
+    await followRemedy(machine, 'status', 'shows the next step', async ({ run }) => {
+      expect((await machine.json(...WAIT)).health.findings).toContainEqual(
+        expect.objectContaining({ message: 'Upgrade: not finalized.' }),
+      );
       expect(await run('predastore upgrade status')).toContain('predastore upgrade finalize');
-      await followRemedy(terminal, 'status', 'No other disk mirrors the metadata', (inner) =>
+      await followRemedy(machine, 'status', 'No other disk mirrors the metadata', (inner) =>
         inner.run('predastore upgrade finalize'),
       );
     });
   } finally {
-    await cluster.close();
+    await machines.close();
   }
 });
 

@@ -46,14 +46,16 @@ afterAll(async () => {
   await nats.stop();
 }, LIMIT_MS);
 
-function status() {
+function status(...flags) {
   const env = { ...process.env, PREDA_DIR: cluster.directory };
-  return spawnSync(process.execPath, [PREDASTORE, 'status', cluster.config.file], { env, encoding: 'utf8' })
-    .stdout;
+  return spawnSync(process.execPath, [PREDASTORE, 'status', ...flags, cluster.config.file], {
+    env,
+    encoding: 'utf8',
+  }).stdout;
 }
 
 test(
-  'the node serves HTTPS while the other NATS system is down, and is healthy',
+  'the node serves HTTPS while the other NATS system is down, which is its only critical finding',
   async () => {
     await s3.createBucket({ Bucket });
     const TopicConfigurations = [
@@ -64,7 +66,9 @@ test(
       NotificationConfiguration: { TopicConfigurations },
     });
     await until(async () =>
-      /^Healthy[^]*Node 1 does not serve the shared NATS system: no NATS server at/.test(status()),
+      /^Degraded: the cluster has 1 critical finding[^]*Shared NATS is not served by node 1: no NATS server at/.test(
+        status(),
+      ),
     );
   },
   LIMIT_MS,
@@ -74,7 +78,7 @@ test(
   'once that system is up, its clients store, read and watch objects, and receive events',
   async () => {
     await nats.server.restart();
-    await until(async () => status().includes('The shared NATS system is served by node 1.'));
+    await until(async () => status('--verbose').includes('The shared NATS system is served by node 1.'));
     const plain = await connect({ servers: nats.urls, token });
     const store = await connectStore({ servers: nats.urls, auth: { kind: 'token', token }, accountId });
     try {

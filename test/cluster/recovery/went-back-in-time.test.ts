@@ -118,7 +118,7 @@ test('a backup from before the join waits for the machine that it does not know'
 test('two of three members serve after a power failure, unless they were restored', async () => {
   await third.join(first);
   await until(async () => {
-    const { code, stdout } = await first.predastore('status', '--caught-up');
+    const { code, stdout } = await first.predastore('status', '--caught-up', '--verbose');
     return code === 0 && stdout.includes('metadata replicas are on nodes 1, 2, 3');
   }, 240_000);
   await Promise.all(machines.all.map((machine) => machine.kill()));

@@ -80,7 +80,7 @@ test('a single machine that starts ahead deletes nothing until the operator conf
   }
   await expectNothingPasses();
   const status = await statusOn(first);
-  expect(status).toMatch(/Delayed on node 1: lifecycle expiry.*\n {2}Nothing confirms 40 days/);
+  expect(status).toMatch(/Delayed on node 1: lifecycle expiry.*\n {12}Nothing confirms 40 days/);
   await first.json(.../If it is right, run "predastore (.*?)"/.exec(status)[1].split(' '), '--yes');
   await applyRules();
   expect(await listed()).toEqual([]);

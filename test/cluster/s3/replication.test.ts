@@ -25,6 +25,8 @@ import {
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
+import { expectFinding } from '../../support/findings.ts';
+import { followRemedy, terminalOf } from '../../support/remedies.ts';
 import { until } from '../../support/until.ts';
 
 const Bucket = 'edge';
@@ -190,7 +192,10 @@ test('a version that was written at both sites converges, whichever write came f
   await until(async () => (await edge.predastore('replication')).text.startsWith('paused'));
   const older = await put('late', 'edge');
   const newer = await site.send(new PutObjectCommand({ Bucket, Key: 'late', Body: 'centre' }));
-  await edge.predastore('replication', 'resume');
+  for (const node of [1, 2, 3]) await expectFinding(edge, node, 'replication-paused', 'warning');
+  await followRemedy(terminalOf(edge), 'status', '"predastore replication resume"', ({ run }) =>
+    run('predastore replication resume'),
+  );
   await until(async () => (await head(edge, 'late')).ReplicationStatus === 'COMPLETED');
   const { Versions } = await site.send(new ListObjectVersionsCommand({ Bucket, Prefix: 'late' }));
   expect(Versions.map(({ VersionId, IsLatest }) => [VersionId, IsLatest])).toEqual([
@@ -282,7 +287,10 @@ test('KMS-encrypted objects are replicated only if a rule says so, and are encry
   };
   await expect(replicate(rule)).rejects.toMatchObject({ name: 'InvalidRequest' });
   const SourceSelectionCriteria = { SseKmsEncryptedObjects: { Status: 'Enabled' } };
-  await replicate({ ...rule, SourceSelectionCriteria });
+  await followRemedy(terminalOf(edge), 'status', 'names them, each with its remedy', async ({ run }) => {
+    expect(await run('predastore replication list')).toMatch(/stays.*the rule needs SseKmsEncryptedObjects/s);
+    await replicate({ ...rule, SourceSelectionCriteria });
+  });
   const { ETag } = await put('leaves', 'secret', secret);
   await until(async () => (await head(edge, 'leaves')).ReplicationStatus === 'COMPLETED');
   expect(await head(centre, 'leaves')).toMatchObject({ ...secret, ETag, SSEKMSKeyId: ReplicaKmsKeyID });
@@ -317,9 +325,13 @@ test('a missing destination bucket makes versions fail, until an operator lists 
     const failure = { site: 'centre', state: 'failed', reason: 'NoSuchBucket' };
     expect([...first, ...rest]).toMatchObject(['a', 'b'].map((key) => ({ key, ...failure })));
   }
-  await create(centre);
-  const retried = await edge.predastore('replication', 'retry', '--bucket', 'orphan');
-  expect(retried).toEqual({ code: 0, text: '2 failed versions are pending again\n' });
+  await followRemedy(terminalOf(edge), 'status', 'Remove the causes that', async ({ run }) => {
+    expect(await run('predastore replication list')).toContain('NoSuchBucket');
+    await create(centre);
+    const elsewhere = await edge.predastore('replication', 'retry', '--bucket', Bucket);
+    expect(elsewhere).toEqual({ code: 0, text: '0 failed versions are pending again\n' });
+    expect(await run('predastore replication retry')).toBe('2 failed versions are pending again\n');
+  });
   await untilAll('COMPLETED');
 }, 90_000);
 

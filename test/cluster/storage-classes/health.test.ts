@@ -56,9 +56,10 @@ test(
 
     const { text } = await cluster.predastore('status');
     expect(text).toMatch(/^Degraded/);
-    expect(text).toMatch(/GLACIER_IR lacks disks: .* --kind hdd/);
-    expect(text).toMatch(/^ {2}STANDARD +ssd +1\+0 .* 0 +0 +ok$/m);
-    expect(text).toMatch(/GLACIER_IR and STANDARD_IA share disks/);
+    expect(text).toMatch(/GLACIER_IR lacks disks: .*\n.* --kind hdd/);
+    const { text: details } = await cluster.predastore('status', '--verbose');
+    expect(details).toMatch(/^ {2}STANDARD +ssd +1\+0 .* 0 +0 +ok$/m);
+    expect(details).toMatch(/GLACIER_IR and STANDARD_IA share disks/);
 
     const usage = JSON.parse((await cluster.predastore('du', '--classes', '--json')).text);
     expect(usage.class_totals).toEqual([

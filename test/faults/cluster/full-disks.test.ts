@@ -119,14 +119,11 @@ const reserveOf = (node: number): string => join(cluster!.dataOf(node).path, 'sp
     await expectAll();
     const spareDisk = join(cluster!.cluster.directory, 'spare-disk');
     mkdirSync(spareDisk, { mode: 0o700 });
-    await followRemedy(
-      terminal,
-      statusWithFullDisk,
-      'are full, so new objects are refused',
-      async ({ run }) => {
-        await run('predastore disk add', { values: { PATH: spareDisk } });
-      },
-    );
+    // The first disk stays full, and its own finding has the same remedy.
+    const report = async () => (await statusWithFullDisk()).replaceAll(/\[disk-nearly-full\]\n.*/g, '');
+    await followRemedy(terminal, report, 'For more room, add a disk with', async ({ run }) => {
+      await run('predastore disk add', { values: { PATH: spareDisk } });
+    });
     await untilPut(isWhole);
     await expectAll();
   },

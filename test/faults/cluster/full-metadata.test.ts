@@ -70,7 +70,9 @@ test('at the metadata limit new objects get 507, other requests succeed, and tru
   await cluster.stop(3);
   await fill(86);
   expect(await cluster.probe(1, '/-/readyz')).toMatch(/^ready, but the metadata storage is \d+% used\n$/);
-  expect((await cluster.predastore('status')).text).toMatch(/METADATA \d+% FULL/);
+  expect((await cluster.predastore('status')).text).toMatch(
+    /warning +The metadata storage of node \d is \d+% full/,
+  );
   expect(await cluster.log(1)).toContain('little room is left for metadata');
 
   await fill(96);
@@ -85,7 +87,9 @@ test('at the metadata limit new objects get 507, other requests succeed, and tru
   }
   expect(await usedPercent()).toBeLessThan(103);
   expect(await cluster.probe(1, '/-/readyz')).toContain('new objects are refused');
-  expect((await cluster.predastore('status')).text).toMatch(/metadata storage is full.*max_file_store_bytes/);
+  expect((await cluster.predastore('status')).text).toMatch(
+    /metadata storage is full.*\n.*max_file_store_bytes/,
+  );
   expect(await cluster.probe(2, '/-/metrics')).toMatch(
     /^predastore_metadata_used_fraction\{.*limit="server"/m,
   );

@@ -103,7 +103,7 @@ withCore(
       await cluster.start(3);
       await cluster.untilReady([1, 2], 60_000);
       expect(await reportOf('status')).toMatch(/Spinifex cannot probe node 2: UDP .* cannot be opened/);
-      expect(await reportOf('doctor')).toMatch(/Spinifex cannot probe the node/);
+      expect(await reportOf('doctor')).toMatch(/Spinifex cannot probe node 2: UDP .* cannot be opened/);
     } finally {
       other.close();
     }

@@ -16,6 +16,7 @@ import { openS3Authority } from '../../../src/net/pki/s3-authority.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
+import { expectFinding } from '../../support/findings.ts';
 import { httpText } from '../../support/tenants/callers.ts';
 import { until } from '../../support/until.ts';
 import { isSignedWith, WebhookReceiver } from '../../support/webhook-receiver.ts';
@@ -113,8 +114,10 @@ test('every acknowledged write is delivered in order although the delivering mac
     const [{ backlog, failure }] = (await cluster.ask(survivor, 'AdminListWebhooks')).webhooks;
     return backlog === 17 && failure !== undefined;
   });
-  expect((await cluster.predastore('status')).text).toMatch(
-    /Webhook hook: FAILING \(.*\); backlog of 17 events/,
+  await expectFinding(cluster, survivor, 'webhook-failing', 'advice');
+  // These nodes run as those of `dev` do, for which only --verbose prints advice.
+  expect((await cluster.predastore('status', '--verbose')).text).toMatch(
+    /Webhook hook fails \(.*\), with 17 events waiting/,
   );
 
   await cluster.powerOff(dying);

@@ -17,7 +17,7 @@ interface Remedy {
 
 export const REMEDIES: readonly Remedy[] = [
   {
-    asks: /delete objects/,
+    asks: /delete objects/i,
     async follow({ gateways }) {
       const { Contents = [] } = await gateways.send(new ListObjectsV2Command({ Bucket: SCRATCH_BUCKET }));
       if (Contents.length === 0) return undefined;
