@@ -15,7 +15,7 @@ import {
 } from '../../contracts/config/setting-keys.ts';
 import { withStoredSettings, type Outcome } from '../../contracts/config/stored-settings.ts';
 import { fields, oneOf, text, type TypeOf } from '../../contracts/stored-fields.ts';
-import { EditedFile } from './edited-file.ts';
+import { EditedFile, NEEDS_RESTART } from './edited-file.ts';
 
 export const settingStateFields = fields(
   { key: text, value: text, source: oneOf('default', 'file', 'cluster') },
@@ -110,7 +110,7 @@ export class AppliedSettings {
   problems(): readonly string[] {
     const { refused, applied } = this.#wanted;
     const how = this.#node.storage ? '"predastore restart"' : '"systemctl restart predastore" on its machine';
-    const pending = `The node needs a restart to apply ${this.#pending.join(', ')}. Run ${how}.`;
+    const pending = `${NEEDS_RESTART} ${this.#pending.join(', ')}. Run ${how}.`;
     return [
       ...(this.#ignoresCluster ? [IGNORING] : []),
       ...[...refused].map(

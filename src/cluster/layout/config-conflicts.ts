@@ -9,6 +9,7 @@ import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
 import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { MemberTable } from '../../metadata/tables/member-table.ts';
+import { NEEDS_RESTART } from './edited-file.ts';
 import { codeText, describeFile, fileDifferences } from './file-differences.ts';
 import type { ClusterLayout } from './cluster-layout.ts';
 import { fileDecidesErasure, machineOf } from './machines.ts';
@@ -56,8 +57,10 @@ export function logConfigConflicts(layout: Layout, members: MemberTable, logger:
   let logged: readonly string[] = [];
   const look = (): void => {
     const conflicts = configConflicts(layout, members);
-    for (const conflict of conflicts.filter((sentence) => !logged.includes(sentence)))
-      logger.warn('the configuration disagrees with the cluster', { file: layout.file.file, conflict });
+    for (const conflict of conflicts.filter((sentence) => !logged.includes(sentence))) {
+      if (conflict.startsWith(NEEDS_RESTART)) logger.info(conflict);
+      else logger.warn('the configuration disagrees with the cluster', { file: layout.file.file, conflict });
+    }
     logged = conflicts;
   };
   look();

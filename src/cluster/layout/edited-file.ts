@@ -13,6 +13,7 @@ import { loadConfig } from '../../contracts/config/load-config.ts';
 import { isTable } from '../../contracts/config/schema.ts';
 import { LAYOUT_TABLES } from '../../contracts/config/setting-keys.ts';
 
+export const NEEDS_RESTART = 'The node needs a restart to apply';
 const UNUSABLE =
   'The node would not start with its file as it is now. Run "predastore config check --local" on its machine.';
 
@@ -33,7 +34,7 @@ export class EditedFile {
     const keys = this.#changedKeys?.filter((key) => !Object.hasOwn(overridden, key));
     if (keys === undefined) return [UNUSABLE];
     if (keys.length === 0) return [];
-    return [`The node needs a restart to apply the edit of ${keys.join(', ')} in its file.`];
+    return [`${NEEDS_RESTART} the edit of ${keys.join(', ')} in its file.`];
   }
 
   #look(): void {

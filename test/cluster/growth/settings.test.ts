@@ -45,6 +45,8 @@ test('machines that join later run with the stored settings, and warn of nothing
     { value: 'none', source: 'cluster', nodes: [2, 3] },
   ]);
   expect((await second.log()) + (await gateway.log())).not.toContain('disagrees with the cluster');
+  const ofCommands = (await first.log()).match(/^.*(changed a setting|needs a restart|join token).*$/gm);
+  expect(new Set(ofCommands.map((line) => JSON.parse(line).level))).toEqual(new Set([30]));
 });
 
 test('a typo or a contradiction changes nothing', async () => {

@@ -6,7 +6,7 @@
 //       earlier causes no upload.
 //   X3. A body that a handler returns is either sent to the caller or released.
 //   X4. A client's request is counted once, after the last byte of its reply. A gateway counts its own
-//       requests, so its calls are not counted here, even if they are refused before their origin is verified.
+//       requests, so its calls are not counted here, even if their origin cannot be verified.
 
 import { headers as newHeaders, type Msg, type MsgHdrs } from '@nats-io/transport-node';
 
