@@ -17,8 +17,7 @@ import {
   pageRequest,
   path,
   pathPrefix,
-  policyName,
-  tagKeys,
+  policyAndTagOperations,
   tags,
 } from './iam-shared.ts';
 
@@ -109,54 +108,13 @@ export const listInstanceProfilesForRole = iamRead('ListInstanceProfilesForRole'
   reply: { InstanceProfiles: alwaysEmpty, ...pageReply },
 });
 
-export const putRolePolicy = iamChange(
-  'PutRolePolicy',
-  {
-    about: 'Adds or replaces an inline policy of a role. It applies on every node at once.',
-    request: { RoleName, PolicyName: policyName, PolicyDocument: document },
-    reply: {},
-  },
-  'MalformedPolicyDocument',
-);
-
-export const getRolePolicy = iamRead('GetRolePolicy', {
-  about: 'Returns an inline policy of a role.',
-  request: { RoleName, PolicyName: policyName },
-  reply: { RoleName, PolicyName: policyName, PolicyDocument: encodedDocument },
-});
-
-export const listRolePolicies = iamRead('ListRolePolicies', {
-  about: 'Lists the names of the inline policies of a role.',
-  request: { RoleName, ...pageRequest },
-  reply: { PolicyNames: page(policyName), ...pageReply },
-});
-
-export const deleteRolePolicy = iamChange('DeleteRolePolicy', {
-  about: 'Deletes an inline policy of a role.',
-  request: { RoleName, PolicyName: policyName },
-  reply: {},
-});
-
-export const listAttachedRolePolicies = iamRead('ListAttachedRolePolicies', {
-  about: 'Returns an empty list, because there are no managed policies.',
-  request: { RoleName, PathPrefix: pathPrefix, ...pageRequest },
-  reply: { AttachedPolicies: alwaysEmpty, ...pageReply },
-});
-
-export const tagRole = iamChange('TagRole', {
-  about: 'Adds tags to a role, or replaces their values.',
-  request: { RoleName, Tags: tags },
-  reply: {},
-});
-
-export const untagRole = iamChange('UntagRole', {
-  about: 'Removes tags from a role.',
-  request: { RoleName, TagKeys: tagKeys },
-  reply: {},
-});
-
-export const listRoleTags = iamRead('ListRoleTags', {
-  about: 'Lists the tags of a role.',
-  request: { RoleName, ...pageRequest },
-  reply: { Tags: tags, ...pageReply },
-});
+export const {
+  putPolicy: putRolePolicy,
+  getPolicy: getRolePolicy,
+  listPolicies: listRolePolicies,
+  deletePolicy: deleteRolePolicy,
+  listAttachedPolicies: listAttachedRolePolicies,
+  tag: tagRole,
+  untag: untagRole,
+  listTags: listRoleTags,
+} = policyAndTagOperations('Role', { RoleName });

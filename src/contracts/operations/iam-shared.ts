@@ -17,7 +17,7 @@ export const path = text([1, 512], 'Always `/`.');
 export const pathPrefix = text([1, 512], 'Every path is `/`, so another prefix matches nothing.').optional();
 export const document = text([1, DOCUMENT_CHARACTERS_MAX], 'JSON.');
 export const encodedDocument = text([1, DOCUMENT_CHARACTERS_MAX], 'JSON, percent-encoded.');
-export const policyName = iamName(128, 'The name of the inline policy.');
+const policyName = iamName(128, 'The name of the inline policy.');
 
 const tagKey = text([1, 128], undefined, TAG_TEXT);
 export const tags = list(IAM_TAGS_MAX, object({ Key: tagKey, Value: text(256, undefined, TAG_TEXT) }));
@@ -62,4 +62,58 @@ export function iamChange<const Name extends string, Request extends Members, Re
     kind: 'change',
     errors: [...CHANGE_ERRORS, ...errors],
   });
+}
+
+/** The operations that users and roles both have. `name` holds the member that names the user or role. */
+export function policyAndTagOperations<Entity extends 'User' | 'Role', Name extends Members>(
+  entity: Entity,
+  name: Name,
+) {
+  const noun = entity.toLowerCase();
+  return {
+    putPolicy: iamChange(
+      `Put${entity}Policy`,
+      {
+        about: `Adds or replaces an inline policy of a ${noun}. It applies on every node at once.`,
+        request: { ...name, PolicyName: policyName, PolicyDocument: document },
+        reply: {},
+      },
+      'MalformedPolicyDocument',
+    ),
+    getPolicy: iamRead(`Get${entity}Policy`, {
+      about: `Returns an inline policy of a ${noun}.`,
+      request: { ...name, PolicyName: policyName },
+      reply: { ...name, PolicyName: policyName, PolicyDocument: encodedDocument },
+    }),
+    listPolicies: iamRead(`List${entity}Policies`, {
+      about: `Lists the names of the inline policies of a ${noun}.`,
+      request: { ...name, ...pageRequest },
+      reply: { PolicyNames: page(policyName), ...pageReply },
+    }),
+    deletePolicy: iamChange(`Delete${entity}Policy`, {
+      about: `Deletes an inline policy of a ${noun}.`,
+      request: { ...name, PolicyName: policyName },
+      reply: {},
+    }),
+    listAttachedPolicies: iamRead(`ListAttached${entity}Policies`, {
+      about: 'Returns an empty list, because there are no managed policies.',
+      request: { ...name, PathPrefix: pathPrefix, ...pageRequest },
+      reply: { AttachedPolicies: alwaysEmpty, ...pageReply },
+    }),
+    tag: iamChange(`Tag${entity}`, {
+      about: `Adds tags to a ${noun}, or replaces their values.`,
+      request: { ...name, Tags: tags },
+      reply: {},
+    }),
+    untag: iamChange(`Untag${entity}`, {
+      about: `Removes tags from a ${noun}.`,
+      request: { ...name, TagKeys: tagKeys },
+      reply: {},
+    }),
+    listTags: iamRead(`List${entity}Tags`, {
+      about: `Lists the tags of a ${noun}.`,
+      request: { ...name, ...pageRequest },
+      reply: { Tags: tags, ...pageReply },
+    }),
+  };
 }

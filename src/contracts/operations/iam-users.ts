@@ -6,8 +6,6 @@ import {
   alwaysEmpty,
   arn,
   date,
-  document,
-  encodedDocument,
   iamChange,
   iamName,
   iamRead,
@@ -16,8 +14,7 @@ import {
   pageRequest,
   path,
   pathPrefix,
-  policyName,
-  tagKeys,
+  policyAndTagOperations,
   tags,
 } from './iam-shared.ts';
 
@@ -77,57 +74,16 @@ export const listGroupsForUser = iamRead('ListGroupsForUser', {
   reply: { Groups: alwaysEmpty, ...pageReply },
 });
 
-export const putUserPolicy = iamChange(
-  'PutUserPolicy',
-  {
-    about: 'Adds or replaces an inline policy of a user. It applies on every node at once.',
-    request: { UserName, PolicyName: policyName, PolicyDocument: document },
-    reply: {},
-  },
-  'MalformedPolicyDocument',
-);
-
-export const getUserPolicy = iamRead('GetUserPolicy', {
-  about: 'Returns an inline policy of a user.',
-  request: { UserName, PolicyName: policyName },
-  reply: { UserName, PolicyName: policyName, PolicyDocument: encodedDocument },
-});
-
-export const listUserPolicies = iamRead('ListUserPolicies', {
-  about: 'Lists the names of the inline policies of a user.',
-  request: { UserName, ...pageRequest },
-  reply: { PolicyNames: page(policyName), ...pageReply },
-});
-
-export const deleteUserPolicy = iamChange('DeleteUserPolicy', {
-  about: 'Deletes an inline policy of a user.',
-  request: { UserName, PolicyName: policyName },
-  reply: {},
-});
-
-export const listAttachedUserPolicies = iamRead('ListAttachedUserPolicies', {
-  about: 'Returns an empty list, because there are no managed policies.',
-  request: { UserName, PathPrefix: pathPrefix, ...pageRequest },
-  reply: { AttachedPolicies: alwaysEmpty, ...pageReply },
-});
-
-export const tagUser = iamChange('TagUser', {
-  about: 'Adds tags to a user, or replaces their values.',
-  request: { UserName, Tags: tags },
-  reply: {},
-});
-
-export const untagUser = iamChange('UntagUser', {
-  about: 'Removes tags from a user.',
-  request: { UserName, TagKeys: tagKeys },
-  reply: {},
-});
-
-export const listUserTags = iamRead('ListUserTags', {
-  about: 'Lists the tags of a user.',
-  request: { UserName, ...pageRequest },
-  reply: { Tags: tags, ...pageReply },
-});
+export const {
+  putPolicy: putUserPolicy,
+  getPolicy: getUserPolicy,
+  listPolicies: listUserPolicies,
+  deletePolicy: deleteUserPolicy,
+  listAttachedPolicies: listAttachedUserPolicies,
+  tag: tagUser,
+  untag: untagUser,
+  listTags: listUserTags,
+} = policyAndTagOperations('User', { UserName });
 
 export const getAccessKeyLastUsed = iamRead('GetAccessKeyLastUsed', {
   about:
