@@ -19,7 +19,7 @@ import { lowerCased, trimmed } from '../base/core/text.ts';
 import { S3_ERRORS } from '../contracts/s3-errors.ts';
 import { PredastoreError } from '../base/core/errors.ts';
 import { CHUNK_HEADER_BYTES_MAX, CHUNK_SURPLUS_BYTES_MAX, TRAILER_BYTES_MAX } from '../base/core/limits.ts';
-import { isHmacOf } from './hmac.ts';
+import { isHmacOf, SIGNATURE_PATTERN } from './hmac.ts';
 import type { ChunkSigning } from './sigv4.ts';
 
 export interface ChunkedFraming {
@@ -39,7 +39,6 @@ const EMPTY_SHA256 = 'e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b78
 const CHUNK_SIZE_PATTERN = /^[0-9a-fA-F]{1,12}$/;
 const CHUNK_SIGNATURE = 'chunk-signature=';
 const TRAILER_SIGNATURE = 'x-amz-trailer-signature';
-const SIGNATURE_PATTERN = /^[0-9a-f]{64}$/;
 
 export class AwsChunkedDecoder {
   readonly #framing: ChunkedFraming;

@@ -4,6 +4,7 @@
 // configuration; access-keys.ts and iam/iam-identities.ts supply the other keys. sigv4.ts verifies
 // signatures, and authorize.ts checks permissions.
 
+import { ACCOUNT_ID_PATTERN } from '../base/core/ids.ts';
 import { type ConfiguredGrant, policyOfGrants } from './configured-policy.ts';
 import {
   type AccountDirectory,
@@ -52,7 +53,6 @@ export interface CredentialSource {
   find(accessKeyId: string, sessionToken?: string): Credential | undefined | Promise<Credential | undefined>;
 }
 
-const ACCOUNT_ID_PATTERN = /^[0-9]{12}$/;
 /** The ids that `Credential=<key>/<date>/…` can carry unambiguously. */
 const ACCESS_KEY_ID_PATTERN = /^[A-Za-z0-9._@+-]{3,128}$/;
 

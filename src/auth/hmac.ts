@@ -12,7 +12,7 @@ const INNER_PAD = 0x36;
 const OUTER_PAD = 0x5c;
 /** A UTF-16 unit takes at most three bytes in UTF-8. */
 const BYTES_PER_UNIT_MAX = 3;
-const SIGNATURE_PATTERN = /^[0-9a-f]{64}$/;
+export const SIGNATURE_PATTERN = /^[0-9a-f]{64}$/;
 
 /** Has room for the string to sign of a request or a chunk. The policy of a form may need more. */
 const usualInner = Buffer.alloc(2048);

@@ -3,6 +3,7 @@
 //
 // A node that does not report its space does not cause a refusal: draining is often urgent when nodes fail.
 
+import { MIB } from '../base/core/limits.ts';
 import { invalidRequest } from '../contracts/s3-errors.ts';
 import type { Watermarks } from '../base/platform/space-account.ts';
 import type { BlobRecord, RingRecord } from '../contracts/records.ts';
@@ -13,8 +14,6 @@ import { PoolSpace, reserveAt } from '../storage/placement/pool-space.ts';
 import { usesAllDisks, kindPhrase } from '../storage/placement/blob-layout.ts';
 import { Pool } from '../storage/placement/pool.ts';
 import type { StatusCache } from './health/status-cache.ts';
-
-const MIB = 1024 * 1024;
 
 export class DrainCheck {
   readonly #id: NodeId;

@@ -17,6 +17,7 @@ import type { AccountDirectory, IdentitySource } from '../auth/identity.ts';
 import { SecretCipher } from '../auth/secret-cipher.ts';
 import { SessionTokens } from '../auth/sessions/session-tokens.ts';
 import { Sessions, type SessionTables } from '../auth/sessions/sessions.ts';
+import { ACCOUNT_ID_PATTERN } from '../base/core/ids.ts';
 import type { AccessKeyTable } from '../metadata/tables/key-tables.ts';
 import { connectBus, type Bus, type BusOptions } from '../net/bus/connection.ts';
 import { KvReader } from '../net/bus/jetstream/kv-reader.ts';
@@ -31,9 +32,6 @@ import { RemoteAccessKeys, recordsOfView } from './access-key-records.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import { busAuthOf } from './nats-server/start-bus.ts';
 import type { TrustedTime } from '../base/platform/trusted-time.ts';
-
-/** In addition to the accounts, the bucket has the version of its records. */
-const ACCOUNT_ID = /^\d{12}$/;
 
 export interface Identities {
   readonly credentials: CredentialSource;
@@ -213,7 +211,8 @@ export async function accountsOfIam(
   const bus = await connectBus(options);
   try {
     const reader = new KvReader({ ...runtime, connection: bus.control });
-    return (await reader.keys(IAM_BUCKETS.accounts)).filter((key) => ACCOUNT_ID.test(key));
+    // In addition to the accounts, the bucket has the version of its records.
+    return (await reader.keys(IAM_BUCKETS.accounts)).filter((key) => ACCOUNT_ID_PATTERN.test(key));
   } finally {
     await bus.close();
   }

@@ -47,6 +47,8 @@ export interface Noncurrent extends Candidate {
   readonly newer: number;
 }
 
+export const ABANDONED_UPLOAD_DAYS = 7;
+
 /**
  * MinIO removes abandoned uploads without a rule, so a bucket that replaces one of MinIO has this default. It
  * is no part of the bucket's configuration, which programs replace, or set only if there is none.
@@ -54,7 +56,7 @@ export interface Noncurrent extends Candidate {
 export const DEFAULT_ABORT: LifecycleRule = {
   ID: 'predastore-abandoned-uploads',
   Status: 'Enabled',
-  AbortIncompleteMultipartUpload: { DaysAfterInitiation: 7 },
+  AbortIncompleteMultipartUpload: { DaysAfterInitiation: ABANDONED_UPLOAD_DAYS },
 };
 
 /** The configured rules of a bucket, and the default if it has that. */

@@ -4,6 +4,7 @@
 //   1. A problem never contains the value of a field, because values include secrets.
 //   2. Unknown fields are ignored, so that a later Spinifex can add some. RESTRICTIONS lists the exceptions.
 
+import { ACCOUNT_ID_PATTERN } from '../../base/core/ids.ts';
 import { IAM_LIST_MAX, IAM_RECORD_BYTES_MAX } from '../../base/core/limits.ts';
 import { parseIdentityPolicy, PolicyProblem, type Json, type Policy } from '../policy/document.ts';
 import type { SecretBox } from './secret-box.ts';
@@ -43,7 +44,6 @@ const UNSET: ReadonlySet<string> = new Set([
   ...['null', '""', '[]', '{}', 'false', '0'],
   '"0001-01-01T00:00:00Z"',
 ]);
-const ACCOUNT_ID = /^\d{12}$/;
 
 /** `substitute` replaces an unreadable record whose absence would grant more than the record might. */
 export function recordReader<Record>(
@@ -115,7 +115,7 @@ export class Fields {
   }
 
   account(field: string): string {
-    return this.matching(field, 'an account ID of 12 digits', (text) => ACCOUNT_ID.test(text));
+    return this.matching(field, 'an account ID of 12 digits', (text) => ACCOUNT_ID_PATTERN.test(text));
   }
 
   timeMs(field: string): number {

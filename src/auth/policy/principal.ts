@@ -1,5 +1,6 @@
 // Describes callers and matches them against the `Principal` element of a policy.
 
+import { ACCOUNT_ID_PATTERN } from '../../base/core/ids.ts';
 import { POLICY_VALUES_MAX } from '../../base/core/limits.ts';
 
 /** The caller; without an account: anonymous. */
@@ -42,7 +43,6 @@ type Wanted =
   /** External identity providers, which never call this store. */
   | { readonly kind: 'none' };
 
-const ACCOUNT_ID = /^\d{12}$/;
 const ACCOUNT_ROOT = /^arn:aws[a-z-]*:iam::(\d{12}):root$/;
 const PRINCIPAL_ARN =
   /^arn:aws[a-z-]*:(iam::\d{12}:(user|role)\/[^*?\s]{1,576}|sts::\d{12}:(assumed-role|federated-user)\/[^*?\s]{1,640})$/;
@@ -119,7 +119,7 @@ function parseNames(kind: string, names: unknown, aliases: PrincipalAliases): re
 function parseName(kind: string, name: string, aliases: PrincipalAliases): Wanted | undefined {
   switch (kind) {
     case 'CanonicalUser':
-      return ACCOUNT_ID.test(name) ? { kind: 'account', accountId: name } : undefined;
+      return ACCOUNT_ID_PATTERN.test(name) ? { kind: 'account', accountId: name } : undefined;
     case 'AWS':
       return parseAwsName(name, aliases);
     case 'Service':
@@ -131,7 +131,7 @@ function parseName(kind: string, name: string, aliases: PrincipalAliases): Wante
 
 function parseAwsName(name: string, aliases: PrincipalAliases): Wanted | undefined {
   if (name === '*') return { kind: 'everyone' };
-  const accountId = ACCOUNT_ID.test(name) ? name : ACCOUNT_ROOT.exec(name)?.[1];
+  const accountId = ACCOUNT_ID_PATTERN.test(name) ? name : ACCOUNT_ROOT.exec(name)?.[1];
   if (accountId !== undefined) return { kind: 'account', accountId };
   const arn = PRINCIPAL_ARN.test(name) ? name : aliases(name);
   return arn === undefined ? undefined : { kind: 'arn', arn };

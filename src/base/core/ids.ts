@@ -1,5 +1,5 @@
-// Node ids, write ids and version ids, with the functions that create, validate and compare them. NodeId and
-// WriteId are branded types, so the compiler rejects a plain number or string in their place.
+// The ids of nodes, writes, versions, accounts and keys, with the functions that create, validate and compare
+// them. NodeId and WriteId are branded types, so the compiler rejects a plain number or string for them.
 
 import { invalidConfig, PredastoreError } from './errors.ts';
 
@@ -141,3 +141,5 @@ export function isLaterVersion(id: string, than: string | undefined): boolean {
   const stamp = (version: string | undefined): bigint => versionIdBytes(version).readBigUInt64BE();
   return stamp(id) > stamp(than);
 }
+
+export const ACCOUNT_ID_PATTERN = /^[0-9]{12}$/;

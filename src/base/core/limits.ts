@@ -7,7 +7,7 @@ import { assert } from './assert.ts';
 
 export const KIB = 1024;
 export const MIB = 1024 * KIB;
-const GIB = 1024 * MIB;
+export const GIB = 1024 * MIB;
 
 // --- Erasure coding and layout
 /** Plaintext bytes in one encrypted fragment (docs/formats.md). */
@@ -26,6 +26,7 @@ export const SHARDS_MAX = 32;
 export const RING_POINTS_PER_NODE = 128;
 /** Largest weight on the ring: bounds its memory at 8192 points per node. */
 export const RING_WEIGHT_MAX = 64;
+export const RING_WEIGHT_MIN = 0.01;
 
 // --- S3
 /**

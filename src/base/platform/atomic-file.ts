@@ -8,6 +8,7 @@ import { ifExists } from './if-exists.ts';
 
 /** Only the owner may read and write the file. */
 export const PRIVATE_MODE = 0o600;
+export const PRIVATE_DIRECTORY_MODE = 0o700;
 export const PUBLIC_MODE = 0o644;
 
 /** Replaces `path` atomically and durably. After a crash the file has either the old or the new content. */
@@ -45,6 +46,10 @@ export async function makeDirectory(path: string, mode?: number): Promise<void> 
   // A user may be allowed to create a directory where it may not list, and therefore not sync, the others.
   for (let made = resolve(path); made.length >= first.length; made = dirname(made))
     await ifExists(syncDirectory(dirname(made)), ['EACCES']);
+}
+
+export function makePrivateDirectory(path: string): Promise<void> {
+  return makeDirectory(path, PRIVATE_DIRECTORY_MODE);
 }
 
 async function writeNewFile(path: string, data: string | Uint8Array, mode: number): Promise<void> {

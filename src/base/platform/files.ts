@@ -12,7 +12,7 @@ import type { DiskKind } from '../core/disk-kind.ts';
 import { errorOf, systemCodeOf } from '../core/errors.ts';
 import { whenSettled } from '../core/maybe-promise.ts';
 import { nativeCore, type NativeCore } from '../native/addon.ts';
-import { makeDirectory, syncDirectory } from './atomic-file.ts';
+import { makePrivateDirectory, syncDirectory } from './atomic-file.ts';
 import { blockBytesOf } from './block-size.ts';
 import { kindOfDevice } from './disk-kind-detection.ts';
 import { Limiter } from './limiter.ts';
@@ -119,7 +119,6 @@ export interface Files {
 
 /** Only the owner may read a store, because it holds tenants' data, encrypted or not. */
 const FILE_MODE = 0o600;
-const DIRECTORY_MODE = 0o700;
 
 /** libuv has no name for some errors, such as EDQUOT. */
 const SYSTEM_ERRORS = new Map<number, readonly [code: string, text: string]>([
@@ -353,7 +352,7 @@ const pathOperations: Omit<Files, 'open'> = {
   rename: (from, to) => promises.rename(from, to),
   unlink: (path) => promises.unlink(path),
   readdir: (path) => promises.readdir(path),
-  mkdir: (path) => makeDirectory(path, DIRECTORY_MODE),
+  mkdir: makePrivateDirectory,
   syncDirectory,
   statfs: async (path) => {
     const stat = await promises.statfs(path);

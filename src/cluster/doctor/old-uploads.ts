@@ -3,10 +3,10 @@
 import { bytesText } from '../../base/core/amounts.ts';
 import type { UsageTable } from '../../contracts/usage.ts';
 import type { UploadTable } from '../../metadata/tables/upload-table.ts';
+import { ABANDONED_UPLOAD_DAYS } from '../../objects/expiry.ts';
 import { counted } from '../health/phrases.ts';
 import { warning, type Check } from './check.ts';
 
-const AGE_DAYS_MIN = 7;
 /** The check reads the first page of uploads in this many buckets, those with the most bytes in parts. */
 const BUCKETS_MAX = 20;
 const FIRST_PAGE = { prefix: '', delimiter: '', keyMarker: '', uploadIdMarker: '', limit: 1000 };
@@ -29,7 +29,8 @@ export function checkOldUploads(
       .viewed({ bucketId, ...FIRST_PAGE })
       .entries.some(
         (entry) =>
-          entry.kind === 'upload' && nowMs - Date.parse(entry.upload.record.initiated) > AGE_DAYS_MIN * dayMs,
+          entry.kind === 'upload' &&
+          nowMs - Date.parse(entry.upload.record.initiated) > ABANDONED_UPLOAD_DAYS * dayMs,
       );
   const found = usage
     .buckets()
@@ -39,6 +40,6 @@ export function checkOldUploads(
     .slice(0, BUCKETS_MAX)
     .filter(({ id }) => hasOld(id))
     .map((one) => `${one.name} (${bytesText(one.partBytes)} in ${counted(one.uploads, 'open upload')})`);
-  const detail = `Some unfinished uploads are older than ${AGE_DAYS_MIN} days in these buckets: ${found.join(', ')}.`;
+  const detail = `Some unfinished uploads are older than ${ABANDONED_UPLOAD_DAYS} days in these buckets: ${found.join(', ')}.`;
   return found.length === 0 ? [] : [warning('uploads', detail, REMEDY)];
 }

@@ -6,9 +6,8 @@
 import { access, constants, mkdir } from 'node:fs/promises';
 import { existsSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
+import { PRIVATE_DIRECTORY_MODE } from '../../base/platform/atomic-file.ts';
 import { PROJECT_DIRECTORY } from '../../base/platform/version.ts';
-
-const DIRECTORY_MODE = 0o700;
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -31,7 +30,7 @@ function userCache({ XDG_CACHE_HOME: cache = '', HOME: home = '' }: Environment)
 /** Whether this process can write to the directory, which is created if it is missing. */
 async function isOurs(directory: string): Promise<boolean> {
   try {
-    await mkdir(directory, { recursive: true, mode: DIRECTORY_MODE });
+    await mkdir(directory, { recursive: true, mode: PRIVATE_DIRECTORY_MODE });
     await access(directory, constants.W_OK);
     return true;
   } catch {

@@ -19,13 +19,12 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { anyFields, checked, fields } from '../../contracts/stored-fields.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_STREAM, REPAIR_STREAM } from '../../metadata/subjects.ts';
-import { makeDirectory, PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import { makePrivateDirectory, PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import { OWN_STREAMS } from './nats-permissions.ts';
 
 const CARRIED_STREAMS = OWN_STREAMS.filter(
   (stream) => stream !== METADATA_STREAM && stream !== REPAIR_STREAM,
 );
-const DIRECTORY_MODE = 0o700;
 /** A server may have died since the metadata stream was created. Nodes add the third replica later. */
 const REPLICAS_MIN = 2;
 const headFields = fields({ config: anyFields, state: anyFields }, {});
@@ -41,7 +40,7 @@ export async function saveCarriedStreams(
   { clock }: Pick<Runtime, 'clock'>,
 ): Promise<void> {
   await discardCarriedStreams(directory);
-  await makeDirectory(snapshotsIn(directory), DIRECTORY_MODE);
+  await makePrivateDirectory(snapshotsIn(directory));
   const admin = await StreamAdmin.open(connection);
   for (const stream of CARRIED_STREAMS) {
     if ((await admin.state(stream)) === undefined) continue;

@@ -15,7 +15,7 @@ import { join } from 'node:path';
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { makeDirectory, PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import { makePrivateDirectory, PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import { backoffMs } from '../../base/platform/random.ts';
 import { AT_ONCE, supervise, Task } from '../../base/platform/task.ts';
 import { SILENCE_MAX_MS, ProgressWatchdog } from './progress-watchdog.ts';
@@ -35,7 +35,6 @@ const EARLY_EXITS_MAX = 3;
 const RESTART_DELAY_MS = { least: 200, base: 400, max: 15_000 };
 /** A server that ran this long was healthy, so the restart delay is reset. */
 const HEALTHY_UPTIME_MS = 60_000;
-const DIRECTORY_MODE = 0o700;
 
 export interface NatsSupervisorOptions extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly binary: string;
@@ -104,7 +103,7 @@ export class NatsSupervisor {
   /** Resolves when the server answers, however long it takes to restore its streams. */
   static async start(options: NatsSupervisorOptions): Promise<NatsSupervisor> {
     const { directory } = options;
-    await makeDirectory(directory, DIRECTORY_MODE);
+    await makePrivateDirectory(directory);
     const supervisor = new NatsSupervisor(options);
     await stopLeftoverServer(directory, options);
     await replaceFile(natsConfFile(directory), options.conf, PRIVATE_MODE);

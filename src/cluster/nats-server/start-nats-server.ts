@@ -2,7 +2,12 @@
 
 import { certificateFilesIn } from '../../net/pki/certificate-files.ts';
 import { natsEncrypted, type Config, type NatsNode } from '../../contracts/config/config.ts';
-import { makeDirectory, PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import {
+  makePrivateDirectory,
+  PRIVATE_MODE,
+  PUBLIC_MODE,
+  replaceFile,
+} from '../../base/platform/atomic-file.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { cacheDirectoryFor } from './cache-directory.ts';
 import { ensureNatsServer } from './nats-binary.ts';
@@ -12,8 +17,6 @@ import { NatsSupervisor } from './nats-supervisor.ts';
 import { carryOverSingleServer, type CarryOverPlan } from './single-server-store.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-
-const DIRECTORY_MODE = 0o700;
 
 export type NatsServerPlan = Omit<CarryOverPlan, 'settings' | 'startServer'> & Pick<NatsConfInput, 'voters'>;
 
@@ -64,7 +67,7 @@ async function writeCertificate(plan: NatsServerPlan, { random }: Runtime): Prom
   const { node, directory, masterKey } = plan;
   const { certPem, keyPem } = await issueNatsCertificate(masterKey, [node.natsServer.host], random);
   const files = certificateFilesIn(directory);
-  await makeDirectory(directory, DIRECTORY_MODE);
+  await makePrivateDirectory(directory);
   await replaceFile(files.keyFile, keyPem, PRIVATE_MODE);
   await replaceFile(files.certFile, certPem, PUBLIC_MODE);
   await replaceFile(files.caFile, await natsAuthorityPem(masterKey), PUBLIC_MODE);

@@ -6,7 +6,7 @@
 
 import { copyFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { makeDirectory } from '../../base/platform/atomic-file.ts';
+import { makePrivateDirectory } from '../../base/platform/atomic-file.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { viewOriginOf, rebuiltStreamName } from '../../metadata/recovery/stream-succession.ts';
@@ -48,7 +48,7 @@ export async function completeView(
   const made = join(working, 'view');
   await rm(working, { recursive: true, force: true });
   try {
-    await makeDirectory(made, 0o700);
+    await makePrivateDirectory(made);
     await copyFile(join(directory.view, VIEW_FILE), join(made, VIEW_FILE));
     const view = await View.open({ directory: made, clock, logger });
     const { applied } = view.position;

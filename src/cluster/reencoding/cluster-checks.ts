@@ -1,6 +1,7 @@
 // Decides from the nodes' own reports whether the cluster can take an erasure code, and whether re-encoding
 // can proceed. The functions are pure. Each returns a sentence with cause and remedy, or undefined.
 
+import { GIB } from '../../base/core/limits.ts';
 import type { Config } from '../../contracts/config/config.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { counted, nodeList } from '../health/phrases.ts';
@@ -9,8 +10,6 @@ import { PoolSpace, reserveAt, type Reports, type Reserve } from '../../storage/
 import { codeName, type BlobLayout } from '../../storage/placement/blob-layout.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
 import { ProtectedSpace } from '../../storage/placement/protected-space.ts';
-
-const GIB = 1024 ** 3;
 
 const START_OR_REMOVE = 'Start every node, or remove a lost one with "predastore node remove ID --force".';
 

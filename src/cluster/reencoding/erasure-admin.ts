@@ -11,7 +11,7 @@ import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { invalidRequest } from '../../contracts/s3-errors.ts';
 import type { ClassSettings } from '../../contracts/storage-classes.ts';
-import { SHARDS_MAX } from '../../base/core/limits.ts';
+import { MIB, SHARDS_MAX } from '../../base/core/limits.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Survey } from '../../objects/survey/survey.ts';
@@ -20,8 +20,6 @@ import { codeName, codeOf, isSameCode, type BlobLayout } from '../../storage/pla
 import { knowsClasses, wantedLayout, type PlacementRules } from '../../storage/placement/wanted-layout.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
 import type { Job, Reencoder } from './reencoder.ts';
-
-const MIB = 1024 * 1024;
 
 type Request = RequestOf<'AdminErasure'>;
 type Reply = ReplyOf<'AdminErasure'>;

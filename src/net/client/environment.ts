@@ -2,6 +2,7 @@
 // variables have the same names as in the NATS tools. Key and credentials files must be readable only by
 // their owner. Without a NATS login, the variables of AWS tools supply one for the embedded servers.
 
+import { ACCOUNT_ID_PATTERN } from '../../base/core/ids.ts';
 import type { BusAuth } from '../bus/connection.ts';
 import type { AccessKeyLogin } from '../bus/logins/access-key-login.ts';
 import { invalidConfig } from '../../base/core/errors.ts';
@@ -13,7 +14,6 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** The only inboxes that the keys of `client-key` may read. */
 export const CLIENT_INBOX_PREFIX = '_INBOX_client';
-const ACCOUNT_PATTERN = /^\d{12}$/;
 
 /** What `connectStore` takes. */
 export interface FoundOptions extends ConnectOptions {
@@ -51,7 +51,7 @@ type Given = (variable: string) => string | undefined;
 
 function accountOf(given: Given): string | undefined {
   const accountId = given('PREDASTORE_ACCOUNT');
-  if (accountId === undefined || ACCOUNT_PATTERN.test(accountId)) return accountId;
+  if (accountId === undefined || ACCOUNT_ID_PATTERN.test(accountId)) return accountId;
   throw invalidConfig('an account has 12 digits');
 }
 

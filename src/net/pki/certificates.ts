@@ -21,7 +21,12 @@ import { fixedNamesOf, type Config, type NodeConfig } from '../../contracts/conf
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { makeDirectory, PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import {
+  makePrivateDirectory,
+  PRIVATE_MODE,
+  PUBLIC_MODE,
+  replaceFile,
+} from '../../base/platform/atomic-file.ts';
 import type { Random } from '../../base/platform/random.ts';
 import { certificateFilesIn, type CertificateFiles } from './certificate-files.ts';
 import { S3_ALGORITHM, isClusterAuthority, pemOf, type S3Authority } from './s3-authority.ts';
@@ -34,7 +39,6 @@ const RENEW_BEFORE_MS = 30 * DAY_MS;
 const BACKDATE_MS = DAY_MS;
 const SERIAL_BYTES = 16;
 const ALWAYS_NAMED = ['localhost', '127.0.0.1', '::1'];
-const DIRECTORY_MODE = 0o700;
 
 export interface CertificateRequest extends Pick<Runtime, 'clock' | 'random'> {
   readonly directory: string;
@@ -72,7 +76,7 @@ export async function ensureCertificates(
 ): Promise<CertificateFiles & { readonly renewed: boolean }> {
   const { directory } = request;
   x509.cryptoProvider.set(webcrypto);
-  await makeDirectory(directory, DIRECTORY_MODE);
+  await makePrivateDirectory(directory);
   const files = certificateFilesIn(directory);
   const names = [...new Set([...ALWAYS_NAMED, ...request.hosts])];
   const issuer = await issuerFor(request, files.caFile);

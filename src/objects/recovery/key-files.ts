@@ -9,7 +9,7 @@ import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { makeDirectory } from '../../base/platform/atomic-file.ts';
+import { makePrivateDirectory } from '../../base/platform/atomic-file.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import type { Logger } from '../../base/platform/log.ts';
@@ -19,8 +19,6 @@ import { kmsKeySubject } from '../../metadata/subjects.ts';
 import { readBackup, writeRecords } from './backup-format.ts';
 
 type Keys = readonly KmsKeyRecord[];
-
-const DIRECTORY_MODE = 0o700;
 
 export function keyFilesDirectory(dataDirectory: string): string {
   return join(dataDirectory, 'rebuild', 'kms-keys');
@@ -80,7 +78,7 @@ export class KeyFiles {
   }
 
   async #write(path: string, keys: Keys): Promise<void> {
-    await makeDirectory(this.directory, DIRECTORY_MODE);
+    await makePrivateDirectory(this.directory);
     const file = await systemFiles.open(path, 'create');
     try {
       const records = keys.map((key) => ({ subject: kmsKeySubject(key.id), payload: encodeRecord(key) }));

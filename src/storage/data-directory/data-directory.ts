@@ -7,7 +7,7 @@
 import { readdirSync } from 'node:fs';
 import { lstat, readFile, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { makeDirectory } from '../../base/platform/atomic-file.ts';
+import { makePrivateDirectory } from '../../base/platform/atomic-file.ts';
 import { invalidConfig, messageOf, systemCodeOf, undefinedOn } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { ifExists, pathExists } from '../../base/platform/if-exists.ts';
@@ -15,7 +15,6 @@ import { readPointer, requireMetadataMounted } from './metadata-location.ts';
 import { runningProcess, writeRecord, type ProcessRecord } from './process-record.ts';
 import { PassingCondition } from '../../base/core/passing-condition.ts';
 
-const DIRECTORY_MODE = 0o700;
 /** Matches the name of a node's directory in the base path. */
 export const NODE_DIRECTORY = /^node-\d+$/;
 
@@ -96,7 +95,7 @@ export async function releaseDataDirectory(directory: DataDirectory): Promise<vo
 /** Creates a directory that only this user can enter. Refuses an existing one that another user owns. */
 export async function ensurePrivateDirectory(path: string): Promise<void> {
   try {
-    await makeDirectory(path, DIRECTORY_MODE);
+    await makePrivateDirectory(path);
   } catch (error) {
     const problem = `${path} cannot be created: ${messageOf(error)}`;
     if (!['EACCES', 'EPERM'].includes(systemCodeOf(error) ?? '')) throw invalidConfig(problem, error);

@@ -4,13 +4,12 @@
 import { open, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { NODE_ID_MAX, nodeId, type NodeId } from '../../base/core/ids.ts';
-import { makeDirectory, PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import { makePrivateDirectory, PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import { DAY_MS, type Clock } from '../../base/platform/clock.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import type { DataDirectory } from './data-directory.ts';
 
-const DIRECTORY_MODE = 0o700;
 const STAMP_TOLERANCE_MS = 1_000;
 
 export function startAloneMarker({ path }: Pick<DataDirectory, 'path'>): string {
@@ -77,7 +76,7 @@ export async function notePeers(directory: DataDirectory, peers: readonly NodeId
   const path = peersDirectory(directory);
   const noted = await notedPeers(directory);
   if (noted.length === 0 && peers.length > 0) {
-    await makeDirectory(path, DIRECTORY_MODE);
+    await makePrivateDirectory(path);
     await systemFiles.syncDirectory(join(path, '..'));
   }
   for (const id of peers)

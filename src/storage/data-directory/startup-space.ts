@@ -6,9 +6,8 @@ import { dirname, resolve } from 'node:path';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { Files } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
-import { AMPLE_STARTUP_SPACE_BYTES } from '../../base/core/limits.ts';
+import { AMPLE_STARTUP_SPACE_BYTES, KIB } from '../../base/core/limits.ts';
 
-const KIB = 1024;
 /** A start was seen to take 200 KiB. */
 export const STARTUP_SPACE_BYTES_MIN = 512 * KIB;
 

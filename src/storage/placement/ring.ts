@@ -11,7 +11,7 @@
 import { createHash } from 'node:crypto';
 import { assert, present } from '../../base/core/assert.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
-import { RING_POINTS_PER_NODE, RING_WEIGHT_MAX } from '../../base/core/limits.ts';
+import { RING_POINTS_PER_NODE, RING_WEIGHT_MAX, RING_WEIGHT_MIN } from '../../base/core/limits.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { byDomainTurn } from './spread.ts';
 
@@ -39,7 +39,6 @@ export interface Ring {
 const POSITION_BYTES = 6;
 const POSITIONS_PER_DIGEST = Math.floor(32 / POSITION_BYTES);
 
-const WEIGHT_MIN = 0.01;
 /** File systems on equal disks differ slightly in size. */
 const WEIGHT_DIGITS = 2;
 
@@ -113,7 +112,7 @@ function positionAt(bytes: Uint8Array, offset: number): number {
 
 /** The weight of a capacity, which is given in multiples of the one that has weight 1. */
 export function weightOf(units: number): number {
-  return Math.min(RING_WEIGHT_MAX, Math.max(WEIGHT_MIN, Number(units.toPrecision(WEIGHT_DIGITS))));
+  return Math.min(RING_WEIGHT_MAX, Math.max(RING_WEIGHT_MIN, Number(units.toPrecision(WEIGHT_DIGITS))));
 }
 
 /**

@@ -23,6 +23,7 @@ import { requireStartupSpace } from '../../../storage/data-directory/startup-spa
 import {
   makeDirectory,
   createFile,
+  PRIVATE_DIRECTORY_MODE,
   PRIVATE_MODE,
   PUBLIC_MODE,
   replaceFile,
@@ -36,7 +37,6 @@ import { testFileSystem } from '../../../storage/disks/file-system-test.ts';
 import { requireMounted } from '../../disks/history/earlier-data.ts';
 
 const OPEN_DIRECTORY_MODE = 0o755;
-const PRIVATE_DIRECTORY_MODE = 0o700;
 export const LOG_FILE = 's3d.log';
 /** What a setup writes into the directory of a node, including temporary files. */
 const SETUP_ENTRY = /^(node\.key|cluster\.json|joining\.json|recovery$)/;

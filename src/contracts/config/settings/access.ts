@@ -1,6 +1,7 @@
 // Declares credentials, buckets and external services: `[[auth]]`, `[[bucket]]`, `[iam]`, `[vault]` and
 // `[[site]]`.
 
+import { ACCOUNT_ID_PATTERN } from '../../../base/core/ids.ts';
 import { SITE_USERS_MAX } from '../../sites.ts';
 import { isSnapshotBucketName } from '../../snapshot-buckets.ts';
 import { bucketNameProblem } from '../../../base/core/bucket-name.ts';
@@ -23,8 +24,7 @@ import {
 } from '../schema.ts';
 import { type Login, NATS_URL } from './nats.ts';
 
-export const ACCOUNT_ID = /^[0-9]{12}$/;
-const ACCOUNT = { required: true, check: matching(ACCOUNT_ID, 'twelve digits') } as const;
+const ACCOUNT = { required: true, check: matching(ACCOUNT_ID_PATTERN, 'twelve digits') } as const;
 export const ACCESS_KEY_ID = {
   required: true,
   check: matching(/^[A-Za-z0-9._@+-]{3,128}$/, '3 to 128 letters, digits or "._@+-"'),

@@ -1,5 +1,6 @@
 // Declares the settings of the HTTP gateway: `[s3]`, `[website]` and `[ratelimit]`.
 
+import { ACCOUNT_ID_PATTERN } from '../../../base/core/ids.ts';
 import { LOCK_DAYS_MAX } from '../../snapshot-schedules.ts';
 import { operationNames, operations } from '../../operations.ts';
 import { isLoopback, parseIpRange } from '../../../base/core/ip-range.ts';
@@ -19,7 +20,6 @@ import {
   type ValueOf,
   withoutUndefined,
 } from '../schema.ts';
-import { ACCOUNT_ID } from './access.ts';
 import type { Node } from './topology.ts';
 
 export const DOMAIN = each(
@@ -122,7 +122,7 @@ const SETTINGS = {
     },
   ),
   ceph_account: text('Account that uses the ARNs and policies of Ceph (docs/reference/policies.md).', {
-    check: each(ACCOUNT_ID, 'an account id', 'Write twelve digits in quotes.'),
+    check: each(ACCOUNT_ID_PATTERN, 'an account id', 'Write twelve digits in quotes.'),
   }),
   validate_notifications: choice(
     'When unreachable event targets are refused: "always", "with-webhooks" or, if not set, "never".',
@@ -161,7 +161,7 @@ const SETTINGS = {
   }),
   unlimited_list_accounts: list('Accounts whose keys all have `unlimited_list`.', {
     default: [],
-    check: each(ACCOUNT_ID, 'an account id', 'Write twelve digits in quotes.'),
+    check: each(ACCOUNT_ID_PATTERN, 'an account id', 'Write twelve digits in quotes.'),
   }),
   transfer_memory_mib: integer('Memory budget per node for uploads, downloads and copies.', {
     min: 32,

@@ -1,6 +1,6 @@
 // Declares `[nats]`: the embedded servers, or the connection to external ones.
 
-import { STREAM_MESSAGES_DEFAULT } from '../../../base/core/limits.ts';
+import { GIB, STREAM_MESSAGES_DEFAULT } from '../../../base/core/limits.ts';
 import {
   choice,
   each,
@@ -24,7 +24,6 @@ export const NATS_URLS = each(
   'Write it like "nats://10.0.0.1:4222", without credentials.',
 );
 export const SUBJECT_TOKEN = matching(/^[A-Za-z0-9_-]{1,64}$/, '1 to 64 letters, digits, "_" or "-"');
-const GIB = 1024 ** 3;
 
 export type Login =
   | { readonly kind: 'none' }

@@ -22,7 +22,7 @@ import {
 } from '../schema.ts';
 
 /** NATS usually serves clients on 4222 and routes on 6222. The default cluster port keeps that offset. */
-const CLUSTER_PORT_OFFSET = 2000;
+export const CLUSTER_PORT_OFFSET = 2000;
 /** Added to the id of a host's further blob nodes, so that neither new hosts nor new lines change it. */
 const FURTHER_BLOB_IDS = 10_000;
 const ID = { min: 1, max: NODE_ID_MAX, required: true } as const;

@@ -2,6 +2,7 @@
 // secret.
 
 import type { SecretCipher } from '../../../auth/secret-cipher.ts';
+import { MIB } from '../../../base/core/limits.ts';
 import type { DailyHours } from '../../../contracts/config/config.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
@@ -15,8 +16,6 @@ import type { SiteTable } from './site-table.ts';
 
 type SiteEntry = ReplyOf<'AdminAddSite'>;
 type ConnectionChange = Omit<RequestOf<'AdminSetSite'>, 'name' | 'accounts' | 'buckets'>;
-
-const MIB = 1024 ** 2;
 
 export interface SiteAdminParts extends Pick<Runtime, 'logger' | 'random'> {
   readonly catalog: SiteCatalog;

@@ -9,6 +9,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { PredastoreError } from '../../../base/core/errors.ts';
+import { ACCOUNT_ID_PATTERN } from '../../../base/core/ids.ts';
 import type { VpcEndpoint } from '../../../base/core/request-origin.ts';
 import { crc32cOf } from '../../../base/platform/digests.ts';
 
@@ -45,7 +46,6 @@ const TLV = {
 const AWS_ENDPOINT_ID = 1;
 const ENDPOINT_ID = /^vpce-[0-9a-f]{8,17}$/;
 const VPC_ID = /^vpc-[0-9a-f]{8,17}$/;
-const ACCOUNT_ID = /^\d{12}$/;
 /** Unspecified, loopback and multicast addresses. */
 const NOT_A_GUEST = /^(0\.0\.0\.0$|127\.|22[4-9]\.|23\d\.)/;
 
@@ -77,7 +77,7 @@ export function parseProxyHeader(prefix: Buffer, payload: Buffer): ProxyHeader |
   const ids = {
     id: idOf(aws?.[0] === AWS_ENDPOINT_ID ? aws.subarray(1) : undefined, ENDPOINT_ID, 'endpoint'),
     vpcId: idOf(fields.get(TLV.vpc), VPC_ID, 'VPC'),
-    accountId: idOf(fields.get(TLV.account), ACCOUNT_ID, 'account'),
+    accountId: idOf(fields.get(TLV.account), ACCOUNT_ID_PATTERN, 'account'),
   };
   return { guestAddress, endpoint: policy === undefined ? ids : { ...ids, policy } };
 }

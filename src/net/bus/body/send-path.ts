@@ -12,9 +12,9 @@
 //   P3. Streams take turns. One that waits for its source or its reader holds nothing.
 //   P4. A stream waits only while a ping is unanswered.
 
+import { KIB } from '../../../base/core/limits.ts';
 import type { TimeoutClock } from '../../../base/platform/clock.ts';
 
-const KIB = 1024;
 const LIMIT_BYTES_MIN = 16 * KIB;
 const FIRST_LIMIT_BYTES = 32 * KIB;
 /** So many bytes may take SMALL_QUEUE_MS, because a smaller limit costs many messages. */

@@ -9,6 +9,7 @@ import { Shares, SYSTEM_ACCOUNT } from '../../admission/shares.ts';
 import { assert } from '../../../base/core/assert.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import {
+  KIB,
   STREAM_CHUNK_BYTES_MAX,
   STREAM_WINDOW_CHUNKS,
   STREAMS_PER_CONNECTION_MAX,
@@ -21,7 +22,6 @@ interface WindowSize extends WindowShape {
   readonly isSystemOnly?: boolean;
 }
 
-const KIB = 1024;
 /** A NATS server disconnects a client for which 64 MiB are pending. */
 const WINDOWS_BYTES_MAX = 48 * 1024 * KIB;
 

@@ -10,13 +10,13 @@
 //   Q2. The message that exceeds a limit has its account's main sender reported, whose messages are dropped.
 //   Q3. A PONG follows every message that arrived before it, because `flush` and `drain` rely on that.
 
+import { MIB } from '../../../base/core/limits.ts';
 import { nextTurn, type TimeoutClock } from '../../../base/platform/clock.ts';
 import { settled } from '../../../base/platform/task.ts';
 import { ReadPacer, type PacedSocket } from '../read-pacer.ts';
 import { SenderTotals, type FloodGuard, type Sender } from './floods.ts';
 import { publisherOf } from './login-subjects.ts';
 
-const MIB = 1024 * 1024;
 const ACCOUNT_BYTES_MAX = 16 * MIB;
 const TOTAL_BYTES_MAX = 128 * MIB;
 /** Small messages cost a node more than their size suggests. */

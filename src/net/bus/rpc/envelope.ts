@@ -4,6 +4,7 @@
 import { headers as newHeaders, type Msg, type MsgHdrs } from '@nats-io/transport-node';
 
 import { DIGEST_ALGORITHMS, type DigestAlgorithm, type DigestClaim } from '../../../base/core/body.ts';
+import { ACCOUNT_ID_PATTERN } from '../../../base/core/ids.ts';
 import { REQUEST_HEADER_BYTES_MAX } from '../../../base/core/limits.ts';
 import type { WireClaim } from '../../../contracts/messages.ts';
 import { S3Error, isS3ErrorCode, validationError } from '../../../contracts/s3-errors.ts';
@@ -98,7 +99,6 @@ export const SIGNED_HEADERS: readonly string[] = [
 ];
 
 const REQUEST_ID_PATTERN = /^[\w.-]{1,128}$/;
-const ACCOUNT_PATTERN = /^\d{12}$/;
 /**
  * Precedes the account, which may be empty, in a request through a VPC endpoint. A node that would ignore the
  * endpoint's policy refuses such an account as malformed.
@@ -130,7 +130,7 @@ export function readContext(headers: HeaderMap, newRequestId: () => string): Cal
   const cancels = optional(headers, NAME.cancel);
   const traceparent = optional(headers, NAME.traceparent);
   const tracestate = optional(headers, NAME.tracestate);
-  if (accountId !== undefined && !ACCOUNT_PATTERN.test(accountId)) {
+  if (accountId !== undefined && !ACCOUNT_ID_PATTERN.test(accountId)) {
     throw new S3Error('ValidationError', MALFORMED_ACCOUNT);
   }
   return {

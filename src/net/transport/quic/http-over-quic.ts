@@ -5,6 +5,7 @@
 
 import { isIP } from 'node:net';
 import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
+import { MIB } from '../../../base/core/limits.ts';
 import { QuicRole, type NativeCore } from '../../../base/native/addon.ts';
 import { within, type Clock, type Timer } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
@@ -15,7 +16,6 @@ import { openPipeWithin } from '../framing/raw-pipe.ts';
 import { QuicSocket } from './quic-socket.ts';
 
 const ALPN = 'predastore-http/1.1';
-const MIB = 1024 * 1024;
 const LIMITS: QuicLimits = {
   handshakeTimeoutMs: 10_000,
   // Transfers survive a link outage of this length.

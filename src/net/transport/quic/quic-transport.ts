@@ -9,6 +9,7 @@ import { readFile } from 'node:fs/promises';
 import { assert } from '../../../base/core/assert.ts';
 import { isPredastoreError, messageOf, PredastoreError, wrapError } from '../../../base/core/errors.ts';
 import {
+  MIB,
   PEER_OPEN_TIMEOUT_MS,
   TRANSPORT_CREDIT_BYTES,
   TRANSPORT_REFUSALS_MAX,
@@ -39,7 +40,6 @@ import type {
 } from '../transport.ts';
 import { PassingCondition } from '../../../base/core/passing-condition.ts';
 
-const MIB = 1024 * 1024;
 /** Above our credit, so that a write never blocks on the stream's window and can always be reset. */
 const STREAM_WINDOW_BYTES = 8 * MIB;
 assert(STREAM_WINDOW_BYTES > TRANSPORT_CREDIT_BYTES, 'the stream window is above our credit');

@@ -2,8 +2,9 @@
 
 import { OPERATOR_ACCOUNT } from '../../../auth/operator-keys.ts';
 import { bytesText } from '../../../base/core/amounts.ts';
+import { ACCOUNT_ID_PATTERN } from '../../../base/core/ids.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
-import { ACCOUNT_ID, ACCOUNT_NAME_RULE, isAccountName } from '../../../contracts/accounts.ts';
+import { ACCOUNT_NAME_RULE, isAccountName } from '../../../contracts/accounts.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { ACCOUNT } from '../declarations/account.ts';
 import type { Input } from '../input.ts';
@@ -87,7 +88,7 @@ async function find(calls: NodeCalls, wanted: string): Promise<Account> {
 }
 
 function isId(text: string): boolean {
-  return new RegExp(ACCOUNT_ID).test(text);
+  return ACCOUNT_ID_PATTERN.test(text);
 }
 
 function checkedName(name: string): string {

@@ -15,6 +15,7 @@ import {
 import { chooseAddress } from '../../../cluster/layout/machine-address.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
+import { CLUSTER_PORT_OFFSET } from '../../../contracts/config/settings/topology.ts';
 import type { INIT } from '../declarations/enrollment.ts';
 import type { Input } from '../input.ts';
 import { EXIT, misuse } from '../command.ts';
@@ -26,8 +27,6 @@ import {
   warn,
   type Description,
 } from '../setup/run-setup.ts';
-
-const CLUSTER_PORT_OFFSET = 2000;
 
 export async function init(input: Input<typeof INIT>): Promise<number> {
   const { flags } = input;

@@ -1,7 +1,7 @@
 // `predastore join` adds this machine to a cluster, with a token from `predastore token add`.
 
 import { collect } from '../../../base/core/body.ts';
-import { RING_WEIGHT_MAX } from '../../../base/core/limits.ts';
+import { RING_WEIGHT_MAX, RING_WEIGHT_MIN } from '../../../base/core/limits.ts';
 import { requireSameCluster, setUpJoiningNode } from '../../../cluster/enrollment/setup/joining-node.ts';
 import { decodeJoinToken } from '../../../cluster/enrollment/tokens/join-token.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
@@ -12,7 +12,6 @@ import { EXIT, misuse } from '../command.ts';
 import { checkedAddress, portOf, refuseBeside, runSetup, warn } from '../setup/run-setup.ts';
 
 const TOKEN_BYTES_MAX = 4096;
-const WEIGHT_MIN = 0.01;
 /** The limit of `s3.admin.membership`. */
 const DOMAIN_LENGTH_MAX = 255;
 
@@ -70,8 +69,8 @@ function readTokenFile(file: string): string {
 function weightOf(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   const weight = Number(text);
-  if (weight >= WEIGHT_MIN && weight <= RING_WEIGHT_MAX) return weight;
-  throw misuse(`--weight must be a number from ${WEIGHT_MIN} to ${RING_WEIGHT_MAX}, got "${text}".`);
+  if (weight >= RING_WEIGHT_MIN && weight <= RING_WEIGHT_MAX) return weight;
+  throw misuse(`--weight must be a number from ${RING_WEIGHT_MIN} to ${RING_WEIGHT_MAX}, got "${text}".`);
 }
 
 function domainOf(text: string | undefined): string | undefined {

@@ -3,7 +3,7 @@
 import { storageNodes, type Config } from '../../../contracts/config/config.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { nodeId, type NodeId } from '../../../base/core/ids.ts';
-import { MIB, RING_WEIGHT_MAX } from '../../../base/core/limits.ts';
+import { MIB, RING_WEIGHT_MAX, RING_WEIGHT_MIN } from '../../../base/core/limits.ts';
 import type { Membership } from '../../../cluster/health/verdict.ts';
 import { releaseText } from '../../../base/platform/version.ts';
 import { timeLeftText } from '../durations.ts';
@@ -13,7 +13,6 @@ import { misuse, report } from '../command.ts';
 import { NodeCalls, withCalls, type NodeAnswer } from './node-calls.ts';
 import { askRing, nodeIdOf, untilDrained } from './ring-calls.ts';
 
-const WEIGHT_MIN = 0.01;
 const DOMAIN_PATTERN = /^\P{C}{1,255}$/u;
 /** Counting reads every record: a minute for a million. */
 const COUNTED_OBJECTS_MAX = 100_000;
@@ -100,9 +99,9 @@ function weightOf(text: string | undefined): RequestOf<'AdminMembership'> {
   if (text === undefined) return {};
   if (text === 'auto') return { auto_weight: true };
   const weight = /^\d*\.?\d+$/.test(text) ? Number(text) : 0;
-  if (weight >= WEIGHT_MIN && weight <= RING_WEIGHT_MAX) return { weight };
+  if (weight >= RING_WEIGHT_MIN && weight <= RING_WEIGHT_MAX) return { weight };
   throw misuse(
-    `--weight must be "auto" or a number from ${WEIGHT_MIN} to ${RING_WEIGHT_MAX}, got "${text}".`,
+    `--weight must be "auto" or a number from ${RING_WEIGHT_MIN} to ${RING_WEIGHT_MAX}, got "${text}".`,
   );
 }
 

@@ -1,5 +1,6 @@
 // `predastore oidc` registers and tests the OpenID Connect providers of accounts.
 
+import { ACCOUNT_ID_PATTERN } from '../../../base/core/ids.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { PROVIDER_CA_BYTES_MAX, STATIC_KEYS_BYTES_MAX } from '../../../contracts/web-identity.ts';
 import { readTextFile } from '../../../base/platform/text-file.ts';
@@ -28,7 +29,7 @@ export async function oidc(input: Input<typeof OIDC>): Promise<number> {
   const { flags, subcommand, args } = input;
   const { account = '' } = flags;
   const listsAll = subcommand === 'list' && flags.account === undefined;
-  if (!listsAll && !/^\d{12}$/.test(account))
+  if (!listsAll && !ACCOUNT_ID_PATTERN.test(account))
     throw misuse(`oidc ${subcommand} needs --account with a name or twelve digits`);
   const console = await consoleIn(flags);
   const request = { account, issuer: args[0] ?? '', ...settingsIn(flags), ...(console && { console }) };

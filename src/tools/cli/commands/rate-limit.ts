@@ -1,6 +1,7 @@
 // predastore bucket rate-limit: lists, sets and lifts the rate limits of accounts and buckets.
 
 import { bytesText } from '../../../base/core/amounts.ts';
+import { ACCOUNT_ID_PATTERN } from '../../../base/core/ids.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { RATE_LIMIT_BYTES_MIN } from '../../../base/core/limits.ts';
 import type { BUCKET_RATE_LIMIT } from '../declarations/bucket.ts';
@@ -42,7 +43,8 @@ function targetOf({ bucket, account }: Flags): Entry {
   if (bucket !== undefined && account === undefined) return { bucket };
   if (account === undefined || bucket !== undefined)
     throw misuse('name one of --bucket NAME and --account ACCOUNT');
-  if (!/^\d{12}$/.test(account)) throw misuse(`--account takes a name or twelve digits, not "${account}"`);
+  if (!ACCOUNT_ID_PATTERN.test(account))
+    throw misuse(`--account takes a name or twelve digits, not "${account}"`);
   return { account };
 }
 

@@ -1,5 +1,6 @@
 // `predastore role` manages roles, and `predastore session` revokes one session.
 
+import { ACCOUNT_ID_PATTERN } from '../../../base/core/ids.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import {
   parseRoleArn,
@@ -112,7 +113,7 @@ function targetOf(name: string, account: string | undefined, byDefault: string |
 
 function checkedAccount(account: string | undefined): string {
   if (account === undefined) throw misuse('the account is missing: pass --account ACCOUNT');
-  if (!/^\d{12}$/.test(account))
+  if (!ACCOUNT_ID_PATTERN.test(account))
     throw misuse(`--account ${account}: give the name of an account, or its twelve digits`);
   return account;
 }

@@ -1,5 +1,6 @@
 // Connects the snapshot commands to a cluster: as an operator if a cluster key is at hand, else as a tenant.
 
+import { ACCOUNT_ID_PATTERN } from '../../../base/core/ids.ts';
 import type { SnapshotOperation } from '../../../contracts/operations/snapshots.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { Context } from '../input.ts';
@@ -24,7 +25,8 @@ export function withSnapshotCalls(
     if (account !== undefined) throw misuse('--account is for operators; an access key has its own account');
     return withTenantCalls(input.environment, use);
   }
-  if (account !== undefined && !/^\d{12}$/.test(account)) throw misuse('--account takes a name or 12 digits');
+  if (account !== undefined && !ACCOUNT_ID_PATTERN.test(account))
+    throw misuse('--account takes a name or 12 digits');
   const acting = account === undefined ? {} : { Account: account };
   return withCalls(input, (calls) =>
     use(async (name, request) => {

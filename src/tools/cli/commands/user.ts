@@ -1,7 +1,8 @@
 // `predastore user` adds, lists and removes the IAM users of applications.
 
+import { ACCOUNT_ID_PATTERN } from '../../../base/core/ids.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
-import { ACCOUNT_ID, SECRET_REPEAT_MINUTES, USER_BUCKETS_MAX } from '../../../contracts/accounts.ts';
+import { SECRET_REPEAT_MINUTES, USER_BUCKETS_MAX } from '../../../contracts/accounts.ts';
 import { VERSION_5 } from '../../../contracts/cluster-version.ts';
 import { IAM_NAME } from '../../../contracts/iam.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
@@ -24,7 +25,7 @@ const NAME_CHARACTERS_MAX = 64;
 export function user(input: Input<typeof USER>): Promise<number> {
   const { flags, subcommand, args } = input;
   const { account } = flags;
-  if (account !== undefined && !new RegExp(ACCOUNT_ID).test(account))
+  if (account !== undefined && !ACCOUNT_ID_PATTERN.test(account))
     throw misuse(`--account takes a name or twelve digits, not "${account}"`);
   const filter = account === undefined ? {} : { account };
   if (subcommand === 'list') return withCalls(input, (calls) => list(calls, flags, filter));

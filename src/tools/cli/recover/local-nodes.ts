@@ -6,7 +6,7 @@ import { dirname, join, resolve } from 'node:path';
 import { processNodes } from '../../../contracts/config/config.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
 import { errorCodeOf } from '../../../base/core/errors.ts';
-import { makeDirectory } from '../../../base/platform/atomic-file.ts';
+import { makeDirectory, makePrivateDirectory } from '../../../base/platform/atomic-file.ts';
 import { dataDirectoryOf } from '../../../storage/data-directory/data-directory.ts';
 import { clusterKeyFileOf } from '../../../storage/data-directory/node-keys.ts';
 import { LABEL_FILE } from '../../../storage/disks/disk-records.ts';
@@ -21,7 +21,6 @@ import type { LocalCluster } from '../local/local-cluster.ts';
 import { resolveSettings } from '../s3d-settings.ts';
 import { isSystemEntry } from '../../../storage/data-directory/system-entries.ts';
 
-const DIRECTORY_MODE = 0o700;
 /** The user of the node has to pass through the directories above its own. */
 const PARENT_MODE = 0o755;
 
@@ -139,7 +138,7 @@ async function handOver(path: string, { uid, gid }: Stats): Promise<void> {
   if (!existsSync(path)) {
     const parent = statOf(dirname(path));
     if (parent === undefined || parent.uid === uid) return;
-    await makeDirectory(path, DIRECTORY_MODE);
+    await makePrivateDirectory(path);
   }
   const names = (await readdir(path)).filter((name) => !isSystemEntry(name));
   const isUnused = names.every((name) => statOf(join(path, name))?.uid === uid);

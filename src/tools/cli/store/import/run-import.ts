@@ -1,6 +1,7 @@
 // Runs `predastore import`: determines the buckets and their owners, and imports one after another.
 
 import { join } from 'node:path';
+import { ACCOUNT_ID_PATTERN } from '../../../../base/core/ids.ts';
 import {
   connectClient,
   type ConnectedClient,
@@ -155,8 +156,6 @@ interface Owned {
   readonly account?: string;
 }
 
-const ACCOUNT = /^\d{12}$/;
-
 /**
  * The buckets named with --bucket. Without any: those in the source's configuration, which its listings omit,
  * those that it lists for the key, and those of the tenants.
@@ -190,7 +189,7 @@ function parseNamed(
   own: string | undefined,
 ): PlannedBucket {
   const [name = '', namedAccount] = text.split(':');
-  if (namedAccount !== undefined && !ACCOUNT.test(namedAccount))
+  if (namedAccount !== undefined && !ACCOUNT_ID_PATTERN.test(namedAccount))
     throw misuse(`--bucket ${text}: an account has 12 digits, as in ${name}:123456789012`);
   const account = namedAccount ?? configured.find((bucket) => bucket.name === name)?.accountId ?? own;
   return { name, ...(account === undefined ? {} : { account }) };

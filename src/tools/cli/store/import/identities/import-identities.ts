@@ -2,7 +2,7 @@
 
 import { createReadStream } from 'node:fs';
 import { messageOf } from '../../../../../base/core/errors.ts';
-import { ACCOUNT_ID } from '../../../../../contracts/accounts.ts';
+import { ACCOUNT_ID_PATTERN } from '../../../../../base/core/ids.ts';
 import type { Environment } from '../../../../../net/client/environment.ts';
 import type { IMPORT } from '../../../declarations/import.ts';
 import type { Input } from '../../../input.ts';
@@ -126,6 +126,6 @@ function operatorAccess(flags: Flags, environment: Environment): ClusterAccess {
 function accountOf(flags: Flags, environment: Environment, { config }: ClusterAccess): string {
   const given = flags.account ?? environment['PREDASTORE_ACCOUNT'] ?? '';
   const account = given === '' ? config?.credentials[0]?.accountId : given;
-  if (account !== undefined && new RegExp(ACCOUNT_ID).test(account)) return account;
+  if (account !== undefined && ACCOUNT_ID_PATTERN.test(account)) return account;
   throw misuse('--iam needs the account that owns the buckets: pass --account with a name or twelve digits');
 }
