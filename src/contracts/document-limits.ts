@@ -2,6 +2,7 @@
 // schema, so rejecting an oversized document costs no more than parsing a valid one.
 
 import { DOCUMENT_BYTES_MAX, KIB } from '../base/core/limits.ts';
+import { getOrCreate } from '../base/core/maps.ts';
 import { operations, type OperationName } from './operations.ts';
 import type { AnyShape } from './shape.ts';
 
@@ -35,18 +36,15 @@ const LARGER_MAX: Partial<Record<OperationName, typeof USUAL_MAX>> = {
 const known = new Map<OperationName, DocumentLimits>();
 
 export function documentLimitsOf(name: OperationName): DocumentLimits {
-  let limits = known.get(name);
-  if (limits === undefined) {
+  return getOrCreate(known, name, () => {
     const largest = largestOf(operations[name].request);
     const { bytes, nodes } = LARGER_MAX[name] ?? USUAL_MAX;
-    limits = {
+    return {
       bytes: Math.min(largest.bytes + SPARE.bytes, bytes),
       nodes: Math.min(largest.nodes + SPARE.nodes, nodes),
       children: largest.children + SPARE.children,
     };
-    known.set(name, limits);
-  }
-  return limits;
+  });
 }
 
 /** The size of the largest value that fits a shape. */

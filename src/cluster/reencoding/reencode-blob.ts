@@ -14,7 +14,7 @@ import { originOf, withFormatVersion } from '../../contracts/blob-origin.ts';
 import type { BlobRecord, ObjectProperties } from '../../contracts/records.ts';
 import { STORAGE_CLASS_DEFAULT } from '../../contracts/storage-classes.ts';
 import type { DigestClaim, IncomingBody } from '../../base/core/body.ts';
-import { errorCodeOf, PredastoreError } from '../../base/core/errors.ts';
+import { PredastoreError, undefinedOn } from '../../base/core/errors.ts';
 import { digestInEtag } from '../../base/core/etag.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import type { Replacement } from '../../metadata/ledger/blob-replacement.ts';
@@ -107,12 +107,7 @@ function withClass(embedded: EmbeddedRecord, storageClass: string | undefined): 
 
 /** A record that cannot be decoded is copied as it is. It is of no more use in the old shards. */
 function decodeIfPossible(bytes: Uint8Array): EmbeddedRecord | undefined {
-  try {
-    return decodeEmbeddedRecord(bytes);
-  } catch (error) {
-    if (errorCodeOf(error) === 'metadata-corrupt') return undefined;
-    throw error;
-  }
+  return undefinedOn('metadata-corrupt', () => decodeEmbeddedRecord(bytes));
 }
 
 /** The ETag is a digest of the stored bytes unless they are encrypted or another site chose it. */

@@ -2,7 +2,7 @@
 // bounded amount of work.
 
 import type { BlobRecord, UploadRecord } from '../../contracts/records.ts';
-import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
+import { messageOf, undefinedOn } from '../../base/core/errors.ts';
 import { parseWriteId, writeIdBytes, type WriteId } from '../../base/core/ids.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { decodeUpload, namingRecord } from '../records/record-codec.ts';
@@ -102,10 +102,5 @@ export function uploadOfPart(tables: ViewTables, subject: string): UploadRecord 
 }
 
 export function readable<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (errorCodeOf(error) === 'metadata-corrupt') return undefined;
-    throw error;
-  }
+  return undefinedOn('metadata-corrupt', read);
 }

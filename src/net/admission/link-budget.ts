@@ -10,6 +10,7 @@
 //   B3. An account may always reach an equal share of the limit, however long the transfers of others run.
 
 import { KIB } from '../../base/core/limits.ts';
+import { addToCount } from '../../base/core/maps.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import { lagFree } from '../../base/platform/clock.ts';
 import type { LoadSample } from '../../base/core/link-load.ts';
@@ -85,9 +86,7 @@ export class LinkBudget {
   }
 
   #count(account: string, change: number): void {
-    const held = (this.#byAccount.get(account) ?? 0) + change;
-    if (held === 0) this.#byAccount.delete(account);
-    else this.#byAccount.set(account, held);
+    addToCount(this.#byAccount, account, change);
     this.#running += change;
   }
 

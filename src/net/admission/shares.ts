@@ -4,6 +4,8 @@
 // the dynamic threshold that switches use for shared buffers: a lone tenant gets almost everything, a
 // newcomer finds room, and tenants that keep asking converge to equal shares.
 
+import { addToCount } from '../../base/core/maps.ts';
+
 /** The account of the operators, which also holds the disks of Spinifex's virtual machines. */
 export const SYSTEM_ACCOUNT = '000000000000';
 
@@ -42,8 +44,6 @@ export class Shares {
   /** `amount` is a whole number, and negative to give something back. */
   add(account: string, amount: number): void {
     this.#used += amount;
-    const held = (this.#byAccount.get(account) ?? 0) + amount;
-    if (held === 0) this.#byAccount.delete(account);
-    else this.#byAccount.set(account, held);
+    addToCount(this.#byAccount, account, amount);
   }
 }

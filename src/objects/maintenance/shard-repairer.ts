@@ -14,6 +14,7 @@
 import { assert } from '../../base/core/assert.ts';
 import { PredastoreError, errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
+import { groupBy } from '../../base/core/maps.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import type { WriteWatch } from '../../metadata/records/commits.ts';
 import { copyShard, rebuildShard, type OnWritten, type ShardRebuild } from '../repair/rebuild-shard.ts';
@@ -168,8 +169,7 @@ export class ShardRepairer {
   /** Resolves with the number of records that were changed. */
   async #revise(staged: readonly StagedRepair[]): Promise<number> {
     if (staged.length === 0) return 0;
-    const byWrite = new Map<WriteId, StagedRepair[]>();
-    for (const repair of staged) byWrite.set(repair.write, [...(byWrite.get(repair.write) ?? []), repair]);
+    const byWrite = groupBy(staged, ({ write }) => write);
     const change = (blob: BlobRecord): BlobRecord =>
       (byWrite.get(blob.write) ?? []).reduce((result, { correct }) => correct?.(result) ?? result, blob);
     const obstacle = (): string | undefined =>

@@ -5,6 +5,7 @@
 // remote one and decoding is cheap, so a local parity shard is preferred to a remote data shard when a range
 // covers all data shards. Such a read does not count as degraded.
 
+import { sumOf } from '../../base/core/amounts.ts';
 import { present } from '../../base/core/assert.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { ByteRange } from '../../base/core/body.ts';
@@ -110,7 +111,7 @@ function cheapestPlan(
   if (shape.k === 1) return planCopy(range, rebuild, degradedShards);
   if (unreadable > 0)
     return rebuild === undefined ? undefined : { kind: 'rebuild', sources: rebuild, degradedShards };
-  if (rebuild === undefined || total(needed, cost) <= total(rebuild, cost)) {
+  if (rebuild === undefined || sumOf(needed, cost) <= sumOf(rebuild, cost)) {
     return { kind: 'direct', sources: needed, degradedShards: 0 };
   }
   return { kind: 'rebuild', sources: rebuild, degradedShards };
@@ -180,8 +181,4 @@ function slowTransferMs(
       return own.transferMs(bytes);
   }
   return 0;
-}
-
-function total(sources: readonly SourcePlan[], cost: (source: SourcePlan) => number): number {
-  return sources.reduce((sum, source) => sum + cost(source), 0);
 }

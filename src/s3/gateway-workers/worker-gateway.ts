@@ -10,6 +10,7 @@ import { ConfiguredCredentials } from '../../auth/credentials.ts';
 import { SessionTokens } from '../../auth/sessions/session-tokens.ts';
 import { present } from '../../base/core/assert.ts';
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
+import { undefinedOn } from '../../base/core/errors.ts';
 import { ConsolePages } from '../gateway/console-pages.ts';
 import { createGateway, type GatewayOptions } from '../gateway/gateway.ts';
 import type { Listener } from '../gateway/listener.ts';
@@ -192,10 +193,5 @@ function validSession(
   id: string,
   token: string | undefined,
 ): ReturnType<SessionTokens['find']> {
-  try {
-    return sessions.find(id, token);
-  } catch (error) {
-    if (isS3Error(error)) return undefined;
-    throw error;
-  }
+  return undefinedOn(isS3Error, () => sessions.find(id, token));
 }

@@ -11,6 +11,7 @@ import { isOperationName, operations, type OperationName } from '../../contracts
 import { deniedBecause, invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { bodyOf } from '../../base/core/body.ts';
 import { nodeId, NODE_ID_MAX, type NodeId } from '../../base/core/ids.ts';
+import { isObject } from '../../contracts/stored-fields.ts';
 import type { GatewayReply, GatewayRequest, Operation } from './operation.ts';
 import type { RequestContext } from './s3-client.ts';
 
@@ -78,8 +79,7 @@ export function jsonParameters(document: string, name: OperationName): object {
   if (excess !== undefined) throw invalidRequest(`The body ${excess}.`);
   try {
     const parameters: unknown = JSON.parse(document);
-    if (typeof parameters === 'object' && parameters !== null && !Array.isArray(parameters))
-      return parameters;
+    if (isObject(parameters)) return parameters;
   } catch {
     // The error of the parser quotes the body, which may contain a secret.
     throw invalidRequest('The body is not JSON.');

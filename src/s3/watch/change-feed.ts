@@ -10,6 +10,7 @@
 //      it cannot prove that, it fails.
 //   2. A poll returns only messages that this node has received.
 
+import { addToCount } from '../../base/core/maps.ts';
 import type { StreamPoint } from '../../metadata/records/commits.ts';
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
@@ -293,9 +294,7 @@ class PollLimits {
   }
 
   #count(account: string, change: number): void {
-    const count = (this.#byAccount.get(account) ?? 0) + change;
-    if (count === 0) this.#byAccount.delete(account);
-    else this.#byAccount.set(account, count);
+    addToCount(this.#byAccount, account, change);
     this.#total += change;
     this.#running.set(this.#total);
   }

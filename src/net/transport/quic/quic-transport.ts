@@ -16,6 +16,7 @@ import {
   TRANSPORT_CONNECTIONS_PER_PEER_MAX,
   TRANSPORT_STREAMS_MAX,
 } from '../../../base/core/limits.ts';
+import { getOrCreate } from '../../../base/core/maps.ts';
 import { within } from '../../../base/platform/clock.ts';
 import { settled, supervise } from '../../../base/platform/task.ts';
 import type { Logger } from '../../../base/platform/log.ts';
@@ -227,8 +228,7 @@ class QuicListener implements TransportListener {
    * Closes the oldest connection of a peer that exceeds its limit, so that redialing cannot exhaust the node.
    */
   #makeRoom(raw: QuicConnection, peer: PeerId): void {
-    const connections = this.#byPeer.get(peer) ?? new Set();
-    this.#byPeer.set(peer, connections);
+    const connections = getOrCreate(this.#byPeer, peer, () => new Set());
     connections.add(raw);
     whenClosed(raw, () => {
       connections.delete(raw);
