@@ -38,10 +38,6 @@ export class KvLease<Value> {
     return this.#record;
   }
 
-  get revision(): number | undefined {
-    return this.#revision;
-  }
-
   /** The time since this node first saw, or wrote, the current revision. */
   get ageMs(): number {
     return this.#clock.monotonicMs() - this.#sinceMs;

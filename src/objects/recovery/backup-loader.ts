@@ -97,7 +97,6 @@ export class BackupLoader {
   /** Writes that the view may not have yet. */
   readonly #recent = new Set<WriteId>();
   readonly snapshots: SnapshotLoader;
-  records = 0;
   droppedParts = 0;
   droppedVersions = 0;
 
@@ -153,7 +152,6 @@ export class BackupLoader {
 
   async #take(subject: string, payload: Buffer): Promise<void> {
     const { filler, blobs } = this.#parts;
-    this.records += 1;
     const name = parseSubject(subject);
     if (name.kind === 'object' || name.kind === 'version') {
       const record = decodeObject(payload);

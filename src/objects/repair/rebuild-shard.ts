@@ -29,8 +29,6 @@ export interface ShardRebuild {
   readonly index: number;
   /** Where the new shard goes. If that is this node, it may hold a corrupt copy. */
   readonly target: NodeId;
-  /** Shards other than `index` that are known to be unusable. */
-  readonly unusable?: readonly number[];
   readonly pace: TakeBytes;
   readonly onWritten?: OnWritten | undefined;
   readonly signal: AbortSignal;
@@ -45,7 +43,7 @@ export async function rebuildShard(context: BlobContext, work: ShardRebuild): Pr
   const shape = shapeOf(blob);
   const lengthBytes = shardBytes(shape, index);
   if (lengthBytes === 0) return 0;
-  const missing = [...new Set([...(blob.missing ?? []), ...(work.unusable ?? []), index])];
+  const missing = [...new Set([...(blob.missing ?? []), index])];
   const describing = describeBlob(context, blob, index);
   const opening = openBlob(context, { ...blob, missing }, { start: 0, end: blob.size });
   const [described, found] = await Promise.allSettled([describing, opening]);
