@@ -5,13 +5,13 @@
 // deleted and is no longer named in a record.
 
 import { hash } from 'node:crypto';
+import { keyIdText } from '../base/core/ids.ts';
 import type { KeyDerivation } from '../contracts/key-derivation.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
 import type { Random } from '../base/platform/random.ts';
 
 /** It tells the keys of this store from those of other sources. */
 export const ACCESS_KEY_PREFIX = 'PDSK';
-const ID_ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 const ID_CHARACTERS = 16;
 const ROOT_CHARACTERS = 8;
 /** 40 characters, as programs expect of a secret. */
@@ -22,8 +22,8 @@ export type Lineage = Pick<KeyDerivation, 'root' | 'creators' | 'omitted'>;
 
 /** `root` is set for a key that a tenant creates. */
 export function newKeyId(random: Random, root?: string): string {
-  if (root === undefined) return ACCESS_KEY_PREFIX + idText(random.bytes(ID_CHARACTERS));
-  return idPrefixOf(root) + idText(random.bytes(ID_CHARACTERS - ROOT_CHARACTERS));
+  if (root === undefined) return ACCESS_KEY_PREFIX + keyIdText(random.bytes(ID_CHARACTERS));
+  return idPrefixOf(root) + keyIdText(random.bytes(ID_CHARACTERS - ROOT_CHARACTERS));
 }
 
 export function newSecret(random: Random): string {
@@ -56,9 +56,5 @@ export function descendantsOf(
 }
 
 function idPrefixOf(root: string): string {
-  return ACCESS_KEY_PREFIX + idText(hash('sha256', root, 'buffer').subarray(0, ROOT_CHARACTERS));
-}
-
-function idText(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => ID_ALPHABET[byte % ID_ALPHABET.length]).join('');
+  return ACCESS_KEY_PREFIX + keyIdText(hash('sha256', root, 'buffer').subarray(0, ROOT_CHARACTERS));
 }

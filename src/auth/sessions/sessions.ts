@@ -7,6 +7,7 @@
 //   4. A session does not outlast the credential that obtained it, so chaining roles extends no access.
 
 import { hash } from 'node:crypto';
+import { keyIdText } from '../../base/core/ids.ts';
 import type { AccessKeyRecord } from '../../contracts/records.ts';
 import {
   SESSION_SECONDS_MAX,
@@ -85,7 +86,6 @@ interface Derived {
   readonly identity: Identity;
 }
 
-const ID_ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 const ID_CHARACTERS = 16;
 const SECRET_DIGEST_CHARACTERS = 16;
 const KEY_ENDED = 'its access key is no longer valid';
@@ -286,11 +286,7 @@ function asIssued(role: AssumedRole, wasFinalized: boolean): AssumedRole {
 }
 
 function newSessionId(random: Random): string {
-  const characters = Array.from(
-    random.bytes(ID_CHARACTERS),
-    (byte) => ID_ALPHABET[byte % ID_ALPHABET.length],
-  );
-  return SESSION_ID_PREFIX + characters.join('');
+  return SESSION_ID_PREFIX + keyIdText(random.bytes(ID_CHARACTERS));
 }
 
 function sessionEnded(reason: string): S3Error {

@@ -143,3 +143,10 @@ export function isLaterVersion(id: string, than: string | undefined): boolean {
 }
 
 export const ACCOUNT_ID_PATTERN = /^[0-9]{12}$/;
+
+const KEY_ID_ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
+
+/** One character of an access key id for each byte. */
+export function keyIdText(bytes: Uint8Array): string {
+  return Array.from(bytes, (byte) => KEY_ID_ALPHABET[byte % KEY_ID_ALPHABET.length]).join('');
+}
