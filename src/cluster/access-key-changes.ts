@@ -4,7 +4,7 @@
 // Invariant: a secret key leaves this module only encrypted, except once in the reply to its creation.
 
 import { mayBeOperatorKey } from '../auth/operator-keys.ts';
-import { parseIdentityPolicy, PolicyProblem } from '../auth/policy/document.ts';
+import { parseNewIdentityPolicy, PolicyProblem } from '../auth/policy/document.ts';
 import { policyWithScope, scopeOf } from '../auth/policy/key-scope.ts';
 import { refuseDerivedNames } from '../auth/policy/snapshot-names.ts';
 import { isNestedTooDeeply } from '../contracts/document-limits.ts';
@@ -232,7 +232,7 @@ export function policyAfter(asked: Limits, before: string): string {
 function requirePolicy(text: string): void {
   try {
     if (isNestedTooDeeply(text)) throw new PolicyProblem('The policy is nested too deeply.');
-    parseIdentityPolicy(text);
+    parseNewIdentityPolicy(text);
     refuseDerivedNames(text);
   } catch (error) {
     if (error instanceof PolicyProblem) throw invalidRequest(error.message);

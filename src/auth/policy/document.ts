@@ -104,6 +104,15 @@ export function parseIdentityPolicy(text: string): Policy {
   );
 }
 
+/** Also refuses an invalid Effect, which counts as Deny in a policy that is already stored. */
+export function parseNewIdentityPolicy(text: string): Policy {
+  for (const [index, { Effect }] of openDocument(text).statements.entries()) {
+    if (Effect !== 'Allow' && Effect !== 'Deny')
+      throw new PolicyProblem(`Statement ${index + 1}: Invalid effect. Write exactly "Allow" or "Deny".`);
+  }
+  return parseIdentityPolicy(text);
+}
+
 /**
  * Reads the policy of a VPC endpoint. It may name any resource and the actions of any service, like that of
  * an identity. Throws PolicyProblem unless every statement can be enforced as it is written.

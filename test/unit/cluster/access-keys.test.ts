@@ -222,3 +222,17 @@ test('refuses a duplicate key id, and changes to an unknown key', async () => {
   await expect(changes.revoke({ access_key_id: 'NOBODY' })).rejects.toThrow(/no key NOBODY/);
   await expect(changes.limit({ access_key_id: 'NOBODY' })).rejects.toThrow(/no key NOBODY/);
 });
+
+test.each(['allow', 'deny', undefined])(
+  'the Effect %s is refused, but a stored one still denies',
+  async (Effect) => {
+    const policy = JSON.stringify({ Statement: { Effect, Action: 's3:*', Resource: '*' } });
+    const { access_key_id } = await changes.create({ account: ACCOUNT });
+    await expect(changes.create({ account: ACCOUNT, policy })).rejects.toThrow('Statement 1: Invalid effect');
+    await expect(changes.limit({ access_key_id, policy })).rejects.toThrow('Statement 1: Invalid effect');
+    await table.change(access_key_id, (record) => ({ ...record, policy }));
+    await changes.limit({ access_key_id, expires: '2100-01-01T00:00:00Z' });
+    const { policies } = keys.identityOf(ACCOUNT, keys.find(access_key_id).principalArn);
+    expect(policies).toMatchObject([{ statements: [{ effect: 'Deny' }] }]);
+  },
+);

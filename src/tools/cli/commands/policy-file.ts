@@ -5,7 +5,7 @@
 
 import { ruleOfKey } from '../../../auth/policy/condition-keys.ts';
 import { parseOperator, type Condition } from '../../../auth/policy/condition.ts';
-import { PolicyProblem, parseIdentityPolicy } from '../../../auth/policy/document.ts';
+import { PolicyProblem, parseNewIdentityPolicy } from '../../../auth/policy/document.ts';
 import { parseTrustPolicy } from '../../../auth/policy/trust-policy.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import { BUCKET_POLICY_BYTES_MAX } from '../../../base/core/limits.ts';
@@ -67,7 +67,7 @@ function placeOf(file: string, text: string, index: number): string {
 }
 
 function warningsOf(text: string): readonly string[] {
-  return parseIdentityPolicy(text).statements.flatMap(({ unsupported, conditions, effect }, index) => {
+  return parseNewIdentityPolicy(text).statements.flatMap(({ unsupported, conditions, effect }, index) => {
     if (!unsupported) return [];
     const condition = conditions.find((one) => one.unsupported);
     const cause = condition ? problemOf(condition) : 'has an unknown or malformed element';

@@ -23,6 +23,7 @@ test.each([
   ['{\r\n  "Version": "2012-10-17",\r\n}', /policy\.json:2:26: JSON allows no trailing comma/],
   ['{\n  "Id": "a"\n  "Statement": []\n}', /^[^\n]*policy\.json:3:3: the policy is not valid JSON[^\n]*$/],
   ['{\n  "Statement": yes\n}', /^[^\n]*policy\.json: the policy is not valid JSON[^\n]*yes[^\n]*$/],
+  [policyWith({ Effect: 'allow' }), /policy\.json: Statement 2: Invalid effect/],
   ['{}', /policy\.json: Missing required field Statement/],
 ])('%j is refused in one line', (text, message) => {
   expect(() => read(text)).toThrow(message);
