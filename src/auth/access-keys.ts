@@ -12,7 +12,7 @@
 //   3. A credential depends only on the key's own record, so that a gateway needs no other. Only the identity
 //      shows whether the key's user still exists.
 
-import { importedKeyOf, userIdOf } from '../contracts/iam.ts';
+import { importedKeyOf, USER_POLICY_NAME, userIdOf } from '../contracts/iam.ts';
 import { isFirstKeyOf, type KeyDerivation } from '../contracts/key-derivation.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
 import type { AssumedRole } from '../contracts/sessions.ts';
@@ -127,8 +127,11 @@ export class AccessKeys implements CredentialSource, IdentitySource {
     const arns = [principalArnOf(account, userName)];
     const caller = { accountId: account, arns, actsAsAccount: policy === undefined };
     const expiry = expires !== undefined && { keyExpiresMs: Date.parse(expires) };
-    const tags = record.iam && { tags: record.iam.tags };
-    const user = { caller, userName, userId, userRecordId: id, ...expiry, ...tags };
+    const ofIam = record.iam && {
+      tags: record.iam.tags,
+      isFromUserAdd: record.iam.policies.some(({ name }) => name === USER_POLICY_NAME),
+    };
+    const user = { caller, userName, userId, userRecordId: id, ...expiry, ...ofIam };
     if (policy === undefined) return user;
     if (record.iam === undefined || importedKeyOf(record) === undefined)
       return { ...user, policies: this.#policies(id, policy) };

@@ -37,6 +37,8 @@ export interface Identity {
    * may list the buckets that it can use, and it is told that a key which it may read does not exist.
    */
   readonly isFromMinio?: true;
+  /** A user with the policy of `predastore user add`. It may list the buckets that it can use. */
+  readonly isFromUserAdd?: boolean;
   /** The identity that signed the request, if it acts here as another account. */
   readonly signer?: Identity;
 }

@@ -49,6 +49,9 @@ export function importedKeyOf(record: { readonly iam?: IamIdentity } | undefined
   return creator?.startsWith(IMPORT_CREATOR) === true ? creator.slice(IMPORT_CREATOR.length) : undefined;
 }
 
+/** The name of the inline policy that `predastore user add` writes. */
+export const USER_POLICY_NAME = 'predastore-user-add';
+
 /** The `UserId` and `aws:userid` of a user. A later user of the same name has another. */
 export function userIdOf({ id, created }: { readonly id: string; readonly created: string }): string {
   return idOf(`${id}/${created}`);

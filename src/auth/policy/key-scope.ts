@@ -17,7 +17,7 @@ const UNLIMITED: KeyScope = { buckets: [], read_only: false, replication: false 
 const READ_ACTIONS = ['s3:Get*', 's3:List*'];
 const REPLICA_ACTIONS = ['s3:ReplicateObject', 's3:ReplicateDelete'];
 const KMS_ACTIONS = ['kms:Decrypt', 'kms:Encrypt', 'kms:GenerateDataKey', 'kms:ReEncrypt*'];
-const LIST_BUCKETS = { Effect: 'Allow', Action: 's3:ListAllMyBuckets', Resource: '*' };
+export const LIST_BUCKETS = { Effect: 'Allow', Action: 's3:ListAllMyBuckets', Resource: '*' };
 const OBJECTS_OF_BUCKET = /"arn:aws:s3:::([^"]+)\/\*"/g;
 
 /**

@@ -21,7 +21,7 @@ const bucketArn = text(256, 'Amazon resource name of the bucket.');
 export const listBuckets = operation('ListBuckets', {
   kind: 'read',
   about: 'Lists the buckets of the calling account.',
-  support: { remark: 'at most 4000 a page' },
+  support: { remark: 'at most 10,000 a page over HTTP, and 4,000 over NATS' },
   http: 'GET service',
   action: 's3:ListAllMyBuckets',
   errors: ['AccessDenied', 'InvalidArgument'],

@@ -4,12 +4,10 @@
 // a bucket's policy, ACL or other settings, an IAM operation or the admin API.
 
 import { USER_BUCKETS_MAX } from '../../contracts/accounts.ts';
-import type { IamIdentity } from '../../contracts/iam.ts';
+import { USER_POLICY_NAME, type IamIdentity } from '../../contracts/iam.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 
 type UserScope = NonNullable<ReplyOf<'AdminRemoveUser'>['scope']>;
-
-export const USER_POLICY_NAME = 'predastore-user-add';
 
 const READ_ACTIONS = ['s3:Get*', 's3:List*'];
 const WRITE_ACTIONS = [

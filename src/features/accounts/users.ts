@@ -6,7 +6,7 @@
 //   2. An addition changes only a user that an addition has created, and only its own inline policy.
 
 import { NAMED_BUCKETS_MAX, USERS_PER_PAGE_MAX } from '../../contracts/accounts.ts';
-import { importedKeyOf, userRecordId } from '../../contracts/iam.ts';
+import { importedKeyOf, userRecordId, USER_POLICY_NAME } from '../../contracts/iam.ts';
 import { isFirstKeyOf } from '../../contracts/key-derivation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { AccessKeyRecord } from '../../contracts/records.ts';
@@ -25,7 +25,7 @@ import { putPolicy } from '../iam/inline-policies.ts';
 import { grantingBuckets } from '../keys/user-grants.ts';
 import { userSlot } from '../iam/user-slot.ts';
 import { createUser } from '../iam/users.ts';
-import { scopeOfUser, USER_POLICY_NAME, userPolicyOf } from './user-policy.ts';
+import { scopeOfUser, userPolicyOf } from './user-policy.ts';
 import type { ClusterKeys } from '../keys/start-keys.ts';
 
 type User = ReplyOf<'AdminRemoveUser'>;

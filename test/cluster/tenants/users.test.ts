@@ -161,7 +161,6 @@ test("a user of the administrators' account has nothing else", async () => {
     copy: () => s3.copyObject({ Bucket, Key: 'x', CopySource: 'private/secret' }),
     snapshot: () => s3.getObject({ Bucket: foreign, Key: 'secret' }),
     snapshotCopy: () => s3.copyObject({ Bucket, Key: 'x', CopySource: `${foreign}/secret` }),
-    buckets: () => s3.listBuckets({}),
     newBucket: () => s3.createBucket({ Bucket: 'photos-2' }),
     deleteBucket: () => s3.deleteBucket({ Bucket }),
     policy: () => s3.putBucketPolicy({ Bucket, Policy }),
@@ -187,6 +186,10 @@ test("a user of the administrators' account has nothing else", async () => {
   ]);
 });
 
+test('a user lists only its own bucket', async () => {
+  expect((await app.s3.listBuckets({})).Buckets).toMatchObject([{ Name: Bucket }]);
+});
+
 test('over NATS, a user has the same rights and no other subjects', async () => {
   const { accessKeyId: user, secretAccessKey: pass } = app.credentials;
   const nats = await connect({
@@ -202,6 +205,7 @@ test('over NATS, a user has the same rights and no other subjects', async () => 
     expect((await ask(`s3.as.${user}.listobjectsv2`, { Bucket: 'private' })).string()).toContain(
       'AccessDenied',
     );
+    expect((await ask(`s3.as.${user}.listbuckets`)).json()).toMatchObject({ Buckets: [{ Name: Bucket }] });
     for (const subject of ['s3.admin.adduser', 's3.admin.accounts', 's3.listbuckets', '$JS.API.INFO'])
       await expect(ask(subject)).rejects.toThrow(/Permissions Violation/);
   } finally {
@@ -228,7 +232,8 @@ test('the access of a user changes only with --update, and keeps the policies of
   });
   await admin.iam.putUserPolicy({ UserName: 'app', PolicyName: 'list', PolicyDocument });
   await section('Change the buckets of a user');
-  expect([await lists(app, 'thumbnails'), await outcome(app.s3.listBuckets({}))]).toEqual(['OK', 'OK']);
+  expect(await lists(app, 'thumbnails')).toBe('OK');
+  expect((await app.s3.listBuckets({})).Buckets.map(({ Name }) => Name)).toContain('private');
 });
 
 test('a key is rotated without a gap, and a removed user loses every key', async () => {

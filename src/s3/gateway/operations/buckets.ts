@@ -1,6 +1,8 @@
-// Handles the bucket operations whose HTTP form is not fully declared: ListBuckets adds the caller's display
-// name, GetBucketLocation has plain text in its root element, and the body of a policy is the JSON itself.
+// Handles the bucket operations whose HTTP form is not fully declared: ListBuckets joins pages and adds the
+// caller's display name, GetBucketLocation has plain text in its root element, and the body of a policy is
+// the JSON itself.
 
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import { declaredReply } from '../declared-operation.ts';
 import { readFields } from '../field-codec.ts';
@@ -9,14 +11,18 @@ import { inAwsGrammar } from '../minio/policy-document.ts';
 import type { GatewayReply, GatewayRequest } from '../operation.ts';
 import { document, escapeXml } from '../xml.ts';
 import { bodyOf } from '../../../base/core/body.ts';
-import { BUCKET_POLICY_BYTES_MAX } from '../../../base/core/limits.ts';
+import {
+  BUCKET_POLICY_BYTES_MAX,
+  BUCKETS_PER_ACCOUNT_MAX,
+  BUCKETS_PER_PAGE_MAX,
+} from '../../../base/core/limits.ts';
 
 /** Names the account whose buckets are listed. Spinifex sends it, signed, when it removes an account. */
 const OWNER_HEADER = 'x-predastore-owner-account-id';
 
 export async function listBuckets(request: GatewayRequest): Promise<GatewayReply> {
   const { authentication, headers } = request;
-  const { result } = await request.call('ListBuckets', {
+  const result = await joinedPages(request, {
     ...readFields(request, 'ListBuckets'),
     ...given({ OwnerAccountId: ownerAccountId(headers[OWNER_HEADER]) }),
   });
@@ -24,6 +30,22 @@ export async function listBuckets(request: GatewayRequest): Promise<GatewayReply
   const isOwn = credential?.accountId === result.Owner.ID;
   const DisplayName = (isOwn ? credential.displayName : undefined) ?? result.Owner.DisplayName;
   return declaredReply('ListBuckets', { ...result, Owner: { ID: result.Owner.ID, DisplayName } });
+}
+
+/** A page of the store must fit into a NATS message, so it is shorter than a page of AWS. */
+async function joinedPages(
+  request: GatewayRequest,
+  asked: RequestOf<'ListBuckets'>,
+  wanted = asked.MaxBuckets ?? BUCKETS_PER_ACCOUNT_MAX,
+): Promise<ReplyOf<'ListBuckets'>> {
+  const { result } = await request.call('ListBuckets', asked);
+  const { ContinuationToken } = result;
+  const left = wanted - BUCKETS_PER_PAGE_MAX;
+  if (ContinuationToken === undefined || left <= 0) return result;
+  // Spinifex's removal of an account is recognized by a request without a limit, so none is added.
+  const limit = asked.MaxBuckets !== undefined && { MaxBuckets: left };
+  const rest = await joinedPages(request, { ...asked, ...limit, ContinuationToken }, left);
+  return { ...rest, Buckets: [...result.Buckets, ...rest.Buckets] };
 }
 
 function ownerAccountId(header: string | string[] | undefined): string | undefined {

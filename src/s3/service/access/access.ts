@@ -124,18 +124,29 @@ export async function requireAccount(
   action: string,
   bucketName?: string,
 ): Promise<string> {
-  const { context } = call;
-  const account = accountOf(context);
-  const identity = await identityOf(parts, context);
+  const account = accountOf(call.context);
+  const identity = await identityOf(parts, call.context);
+  const refusal = refusalInAccount(parts, call, { identity, action }, bucketName);
+  if (refusal !== undefined) throw accessDenied(refusal);
+  if (account === undefined) throw new S3Error('AccessDenied');
+  return account;
+}
+
+/** The first denied check of an operation that has no existing bucket. */
+export function refusalInAccount(
+  parts: ServiceParts,
+  call: OperationCall,
+  { identity, action }: Pick<Question, 'identity' | 'action'>,
+  bucketName?: string,
+): AccessRequest | undefined {
   const bucket = bucketName === undefined ? {} : { bucket: { name: bucketName } };
   for (const needed of requiredActions(action, call.parameters)) {
     const sources = { identity, request: call.parameters };
     const [values, endpoint] = [valuesOf(parts, call, sources), endpointCheckOf(parts, call, sources)];
     const question = { action: needed, ...whoIs(identity), ...bucket, values, endpoint };
-    if (authorize(question) !== 'allow') throw accessDenied(question);
+    if (authorize(question) !== 'allow') return question;
   }
-  if (account === undefined) throw new S3Error('AccessDenied');
-  return account;
+  return undefined;
 }
 
 const ACCOUNT_OF_KEY = /^arn:aws:kms:[^:]*:(\d{12}):key\//;
