@@ -134,6 +134,8 @@ export interface CompleteUploadRequest extends UploadLocator, DecryptionKeys, Re
   readonly checksumType?: 'COMPOSITE' | 'FULL_OBJECT';
   /** The size that the client claims for the whole object. */
   readonly sizeBytes?: number;
+  /** Asks for the MD5 of the whole object as its ETag. The signal ends the read that this takes. */
+  readonly fullMd5?: { readonly signal: AbortSignal };
   /** The object is a version that another site made. */
   readonly replica?: Replica;
   readonly requestId: string;

@@ -33,7 +33,7 @@ import {
   uploadId,
   usedKey,
 } from '../members.ts';
-import { text, oneOf, integer, list, object, INT32_MAX } from '../shape.ts';
+import { flag, text, oneOf, integer, list, object, INT32_MAX } from '../shape.ts';
 import {
   BUCKET_ERRORS,
   OBJECT_ERRORS,
@@ -236,6 +236,9 @@ export const completeMultipartUpload = operation('CompleteMultipartUpload', {
     MpuObjectSize: integer(Number.MAX_SAFE_INTEGER, 'Expected size of the object.')
       .header('x-amz-mp-object-size')
       .optional(),
+    FullObjectMD5: flag(
+      'The node reads all parts once, and the object gets their MD5 as its ETag and has no part numbers, as after PutObject. Ignored with SSE-C and SSE-KMS.',
+    ).optional(),
     IfMatch: ifMatch,
     IfNoneMatch: ifNoneMatch,
     ...customerKey,

@@ -9,6 +9,8 @@
 //
 // A concurrent completion and abort may both succeed. The object then exists.
 
+import { createDigest } from '../../base/platform/digests.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
 import { LIST_PARTS_MAX, MULTIPART_PARTS_MAX, PART_BYTES_MIN } from '../../base/core/limits.ts';
 import { nextTurn } from '../../base/platform/clock.ts';
 import type { Versioned } from '../../metadata/records/commits.ts';
@@ -18,28 +20,61 @@ import { commitOnce, evaluateCommit, UNCONDITIONAL, type CommitDecision } from '
 import { unconditional } from '../conditions.ts';
 import { isKeyRefusal, unlockObject, type KeyRefusal } from '../customer-key.ts';
 import { addressOf, findRecord } from '../read/find-record.ts';
+import { openRange } from '../read/open-range.ts';
 import { checksumOfParts, sameChecksum, type ChecksumPlan } from './part-checksums.ts';
 import { replicaOf, retained, versioningOf } from '../commit/next-version.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
 import { uploadAddressOf } from './upload-part.ts';
 import { versionName } from '../../metadata/subjects.ts';
+import { haveSameOrigins } from '../../contracts/blob-origin.ts';
 import type { ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import type { CompletedPart, CompleteUploadOutcome, CompleteUploadRequest } from '../multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 
 type Refusal = Exclude<CompleteUploadOutcome, { readonly kind: 'completed' }>;
 type Attempt = CompleteUploadOutcome | { readonly kind: 'raced' };
+/** `hashed` has the MD5 of the whole object, and the blobs from which it was computed. */
+type Completion = CompleteUploadRequest & {
+  readonly hashed: Pick<ObjectRecord, 'etag' | 'blobs'> | undefined;
+};
 
 export async function completeUpload(
   context: ObjectContext,
   request: CompleteUploadRequest,
 ): Promise<CompleteUploadOutcome> {
+  const hashed = request.fullMd5 && (await hashParts(context, request, request.fullMd5.signal));
   return retryCommit<CompleteUploadOutcome>(context, request.conditions, () =>
-    tryToComplete(context, request),
+    tryToComplete(context, { hashed, ...request }),
   );
 }
 
-async function tryToComplete(context: ObjectContext, request: CompleteUploadRequest): Promise<Attempt> {
+/**
+ * Readers trust an ETag, so the node computes it and does not take it from the caller. This may take long,
+ * so the completion reads the records again. An object with its own key must not reveal its MD5.
+ */
+async function hashParts(
+  context: ObjectContext,
+  request: CompleteUploadRequest,
+  signal: AbortSignal,
+): Promise<Completion['hashed']> {
+  const { uploads } = context.metadata;
+  const address = uploadAddressOf(request);
+  const upload = await uploads.get(address);
+  if (upload === undefined || upload.record.customerKey !== undefined) return undefined;
+  const { parts } = await uploads.parts(address, 0, MULTIPART_PARTS_MAX);
+  const object = await assemble(context, { hashed: undefined, ...request }, upload.record, parts);
+  if ('kind' in object) return undefined;
+  const digest = await createDigest('md5');
+  const opened = await openRange(context, object.blobs, { start: 0, end: object.size });
+  if (opened.kind === 'gone') throw new PredastoreError('shards-unavailable', 'a part of the upload is gone');
+  for await (const chunk of opened.read(undefined).bytes) {
+    signal.throwIfAborted();
+    digest.update(chunk);
+  }
+  return { etag: digest.finish().toString('hex'), blobs: object.blobs };
+}
+
+async function tryToComplete(context: ObjectContext, request: Completion): Promise<Attempt> {
   const { uploads, objects } = context.metadata;
   const address = uploadAddressOf(request);
   const upload = await uploads.get(address);
@@ -106,7 +141,7 @@ async function completedBefore(
 
 async function assemble(
   context: ObjectContext,
-  request: CompleteUploadRequest,
+  request: Completion,
   upload: UploadRecord,
   uploaded: readonly Versioned<PartRecord>[],
 ): Promise<ObjectRecord | Refusal> {
@@ -133,15 +168,17 @@ async function assemble(
   }
   const modified = new Date(context.clock.nowMs()).toISOString();
   const made = assembledObject({ upload, parts, plan, checksum, modified, request: request.requestId });
-  return asReplica(context, request, made);
+  return asRequested(context, request, made);
 }
 
-/** An object that the source site stored in one piece has no parts at this site either. */
-function asReplica(context: ObjectContext, request: CompleteUploadRequest, made: ObjectRecord): ObjectRecord {
+/** Applies the MD5 or the fields of a replica. An object with the ETag of a single PUT has no parts. */
+function asRequested(context: ObjectContext, request: Completion, made: ObjectRecord): ObjectRecord {
+  const { hashed } = request;
+  const own = hashed && haveSameOrigins(hashed.blobs, made.blobs) ? { ...made, etag: hashed.etag } : made;
   const version = replicaOf(context, request);
-  if (version === undefined) return made;
-  const { parts, ...record } = retained(context, request, { ...made, ...version });
-  return parts === undefined || !record.etag.includes('-') ? record : { ...record, parts };
+  const record = version === undefined ? own : retained(context, request, { ...own, ...version });
+  const { parts: _parts, ...whole } = record;
+  return record.etag.includes('-') ? record : whole;
 }
 
 /** AWS encrypts the checksums of parts with the upload's key, and so requires the key if there are any. */

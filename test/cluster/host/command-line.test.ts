@@ -1,7 +1,7 @@
 // The operator commands against a running node: their JSON, their exit codes, and whom they trust.
 
 import { spawn } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -146,6 +146,7 @@ describe('put -', () => {
       const { Body, ETag, ChecksumCRC32C } = await get('whole');
       expect(bytes.subarray(0, Size).equals(await Body.transformToByteArray())).toBe(true);
       expect(JSON.parse(printed.stdout)).toEqual({ Bucket, Key: 'whole', Size, ETag });
+      expect(ETag).toBe(`"${hash('md5', bytes.subarray(0, Size))}"`);
       expect(ChecksumCRC32C).toHaveLength(8);
     },
     60_000,

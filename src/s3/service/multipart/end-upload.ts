@@ -46,6 +46,7 @@ export function completeMultipartUpload(parts: ServiceParts): TypedHandler<'Comp
       checksum,
       checksumType: request.ChecksumType,
       sizeBytes: request.MpuObjectSize,
+      fullMd5: request.FullObjectMD5 === true ? { signal: call.signal } : undefined,
       caller: await eventCallerOf(parts, call),
       requestId: call.context.requestId,
     });

@@ -18,7 +18,8 @@ export const PUT = {
   options: RECURSIVE,
   details: `Standard input of more than 16 MiB becomes a multipart upload, which is aborted if the command fails or
 is interrupted. One part is in memory at a time. Parts have 16 MiB for the first 12 GiB, and reach 1 GiB after
-787 GiB. The input goes through a file in TMPDIR and a single PUT if multipart uploads or
+787 GiB. At the end a node reads the parts once, so that the ETag is the MD5 of the input, except with
+SSE-KMS. The input goes through a file in TMPDIR and a single PUT if multipart uploads or
 s3:GetBucketNotification are denied, or if a notification has the event Put without CompleteMultipartUpload.`,
   shared: STORE,
 } as const;

@@ -159,10 +159,14 @@ async function sendParts(
   }
   // Ctrl-C also ends the program that writes the input, so its end does not prove that it is complete.
   signal.throwIfAborted();
-  const { ETag } = await store.completeMultipartUpload(
-    { ...upload, MultipartUpload: { Parts: sent } },
-    REPEATABLE,
-  );
+  const completion = { ...upload, MultipartUpload: { Parts: sent } };
+  const { ETag } = await store
+    .completeMultipartUpload({ ...completion, FullObjectMD5: true }, { ...REPEATABLE, signal })
+    .catch((error: unknown) => {
+      if (!isS3Error(error) || error.code !== 'ValidationError') throw error;
+      printMessage('predastore: a node runs an earlier release, so the ETag is not the MD5 of the input.');
+      return store.completeMultipartUpload(completion, REPEATABLE);
+    });
   return { Size, ETag };
 }
 

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import { expect, test } from '@jest/globals';
+import { expect, jest, test } from '@jest/globals';
 import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { partBytesOf, putStream } from '../../../../src/tools/cli/store/put-stream.ts';
 
@@ -23,7 +23,10 @@ async function putWith(denied, notification = {}) {
     },
     createMultipartUpload: () => call('create'),
     uploadPart: ({ PartNumber }) => call(`part ${PartNumber}`),
-    completeMultipartUpload: () => call('complete'),
+    completeMultipartUpload: async ({ FullObjectMD5 }) => {
+      if (FullObjectMD5 && denied.includes('MD5')) throw new S3Error('ValidationError');
+      return call(FullObjectMD5 ? 'complete' : 'complete without MD5');
+    },
     abortMultipartUpload: () => call('abort'),
     putObject: async ({ Body, ContentLength }) => {
       const reply = await call('put');
@@ -47,6 +50,14 @@ test.each([
   [['create', 'put'], ['create', 'put'], 'AccessDenied'],
 ])('if %j is denied, the calls are %j', async (denied, calls, outcome) => {
   expect(await putWith(denied)).toEqual({ calls, outcome });
+});
+
+test('a node of an earlier release stores the object, and the command warns of its ETag', async () => {
+  const write = jest.spyOn(process.stderr, 'write').mockReturnValue(true);
+  const { outcome } = await putWith(['MD5']);
+  const printed = write.mock.calls.join();
+  write.mockRestore();
+  expect([outcome.ETag, printed]).toEqual(['complete without MD5', expect.stringContaining('not the MD5')]);
 });
 
 const queue = (events, prefix = '') => ({
