@@ -54,6 +54,11 @@ function askNodes(
   });
 }
 
+/** The name and the progress of each task that an operator can start. */
+export function startableTasks(reply: ReplyOf<'AdminMaintenance'>): string[][] {
+  return Object.entries(DESCRIBE).map(([name, text]) => [name === 'copies' ? 'backups' : name, text(reply)]);
+}
+
 const DESCRIBE: Readonly<Record<Task, (reply: ReplyOf<'AdminMaintenance'>) => string>> = {
   repair: ({ repair: now }) =>
     [

@@ -1,8 +1,7 @@
-// `predastore tasks` shows the queue of background work of every storage node, and lists its tasks with
-// their progress and last error.
+// `predastore tasks` shows the queue of background work of every storage node, the tasks that an operator
+// can start, and the internal tasks that have failed. --verbose and --json list all internal tasks.
 
 import { bytesText } from '../../../base/core/amounts.ts';
-import type { NodeId } from '../../../base/core/ids.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { TASKS } from '../declarations/tasks.ts';
@@ -10,15 +9,14 @@ import type { Input } from '../input.ts';
 import { report } from '../command.ts';
 import { timeLeftText } from '../durations.ts';
 import { tableLines } from '../table.ts';
+import { startableTasks } from './maintenance.ts';
 import { withCalls } from './node-calls.ts';
 
 type Reply = ReplyOf<'AdminMaintenance'>;
 type Tasks = NonNullable<Reply['tasks']>;
 type Work = NonNullable<Reply['queue']>['work'][number];
-type NodeTasks = { readonly node: number } & (
-  { readonly tasks: Tasks; readonly queue: Reply['queue'] } | { readonly problem: string }
-);
 
+const NOT_LISTED = 'this version does not list its tasks';
 const LIMITS: Readonly<Record<string, string>> = {
   'higher-priority': 'more urgent work',
   clients: "clients' small requests",
@@ -28,23 +26,30 @@ const LIMITS: Readonly<Record<string, string>> = {
 
 export function tasks(input: Input<typeof TASKS>): Promise<number> {
   return withCalls(input, async (calls) => {
-    const ask = async (node: NodeId): Promise<NodeTasks> => {
-      const answer = await calls.ask<Reply>(node, 'AdminMaintenance', {});
+    const ids = await calls.storageNodes();
+    const answers = await Promise.all(ids.map((node) => calls.ask<Reply>(node, 'AdminMaintenance', {})));
+    const nodes = answers.map(({ node, ...answer }) => {
       if (answer.kind === 'silent') return { node, problem: answer.reason };
       const { tasks: listed, queue } = answer.result;
-      return listed === undefined
-        ? { node, problem: 'this version does not list its tasks' }
-        : { node, tasks: listed, queue };
-    };
-    const nodes = await Promise.all((await calls.storageNodes()).map(ask));
-    const lines = nodes.flatMap((one) =>
-      'tasks' in one
-        ? [`node ${one.node}`, ...queueLines(one.queue), ...linesOf(one.tasks)]
-        : [`node ${one.node}  ${one.problem}`],
+      return listed === undefined ? { node, problem: NOT_LISTED } : { node, tasks: listed, queue };
+    });
+    const lines = answers.flatMap(({ node, ...answer }) =>
+      answer.kind === 'silent'
+        ? [`node ${node}  ${answer.reason}`]
+        : [`node ${node}`, ...nodeLines(answer.result, input.flags.verbose === true)],
     );
     report(input.flags, { nodes }, lines);
     return nodes.every((one) => 'tasks' in one) ? 0 : 1;
   });
+}
+
+export function nodeLines(reply: Reply, isVerbose: boolean): string[] {
+  if (reply.tasks === undefined) return [`  ${NOT_LISTED}`];
+  return [
+    ...queueLines(reply.queue),
+    ...tableLines(startableTasks(reply)).map((line) => `  ${line}`),
+    ...linesOf(reply.tasks.filter(({ failures }) => isVerbose || failures > 0)),
+  ];
 }
 
 function queueLines(queue: Reply['queue']): string[] {

@@ -17,8 +17,9 @@ const NAMED_TASK = {
 export const TASKS = {
   ...OPERATOR,
   summary: 'show or start background work, such as repair and scrubbing',
-  options: JSON_OPTION,
-  details: `Without a subcommand, it shows the queue of background work and the tasks of every node.
+  options: { '--verbose': 'also list the internal tasks that have never failed', ...JSON_OPTION },
+  details: `Without a subcommand, it shows for every node the queue of background work, the tasks that you can
+start, and any internal task that has failed.
 ${NAMED_TASK.details}`,
 } as const;
 
