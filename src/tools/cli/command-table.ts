@@ -4,7 +4,7 @@
 // To add a command, declare it in declarations/, write a handler of the type
 // `(input: Input<typeof DECLARATION>) => Promise<number>`, and list it here and in a group of overview.ts.
 
-import type { Command } from './command.ts';
+import type { Command, Subcommand } from './command.ts';
 import { completion } from './completion.ts';
 import { ACCOUNT, USER } from './declarations/account.ts';
 import {
@@ -55,6 +55,16 @@ type Runnable = Command & { readonly load: Loader<never> };
 /** Makes the compiler check the handler against the declaration. */
 function command<D extends Command>(declaration: D, load: Loader<Input<NoInfer<D>>>): Runnable {
   return { ...declaration, load };
+}
+
+/** A subcommand of `recovery` as one of `recover`, whose own options are for a stopped node. */
+function recoveryStep(subcommand: keyof typeof RECOVERY.subcommands): Runnable {
+  const { subcommands, ...common } = RECOVERY;
+  const own: Subcommand = subcommands[subcommand];
+  const run = async (input: Input<typeof RECOVERY>): Promise<number> =>
+    (await import('./commands/recovery.ts')).recovery({ ...input, subcommand });
+  const options = { ...own.options, ...common.options };
+  return { ...common, summary: own.summary, options, load: () => Promise.resolve(run) };
 }
 
 export const COMMANDS: Readonly<Record<string, Runnable>> = {
@@ -123,6 +133,10 @@ export const COMMANDS: Readonly<Record<string, Runnable>> = {
   webhook: command(WEBHOOK, async () => (await import('./commands/webhook.ts')).webhook),
   lost: command(LOST, async () => (await import('./commands/lost.ts')).lost),
   recover: command(RECOVER, async () => (await import('./recover/recover.ts')).recover),
+  'recover status': recoveryStep('status'),
+  'recover complete': recoveryStep('complete'),
+  'recover abort': recoveryStep('abort'),
+  'recover accept': recoveryStep('accept'),
   recovery: command(RECOVERY, async () => (await import('./commands/recovery.ts')).recovery),
   'rebuild-metadata': command(
     REBUILD_METADATA,

@@ -14,7 +14,7 @@ type Groups = Readonly<Record<string, string>>;
 const COMMON_COMMANDS: Groups = {
   'Get started': 'init user dev',
   'Store objects': 'bucket ls put get snapshot import',
-  Operate: 'status doctor config',
+  Operate: 'status doctor check config recover',
   'Add or replace machines and disks': 'token join node disk',
 };
 
@@ -87,13 +87,13 @@ function overview(commands: Commands, isAll: boolean): string {
     return `${title}:\n${columns(Object.fromEntries(rows), isAll ? 20 : 12)}`;
   });
   const more = isAll
-    ? `\`predastore help connect\` explains how commands find the cluster.\n${paragraphs(EXIT_CODES)}`
-    : '`predastore help --all` lists every command.';
+    ? `\`predastore help COMMAND\` shows the subcommands and options of a command.
+\`predastore help connect\` explains how commands find the cluster.\n${paragraphs(EXIT_CODES)}`
+    : 'For more, run `predastore help COMMAND` or `predastore help --all`.';
   return `Usage: predastore COMMAND [options]
 
 ${groups.join('\n\n')}
 
-\`predastore help COMMAND\` shows the subcommands and options of a command.
 ${more}
 The manual: ${join(PROJECT_DIRECTORY, 'docs/README.md')}`;
 }

@@ -126,13 +126,13 @@ test('a machine that joins holds too, and accepting the orphans allows nothing e
 });
 
 test('a completed upload has its locks, and neither hides nor replaces a later object', async () => {
-  const refusal = async () => (await first.predastore('recovery', 'accept', '--yes')).stderr;
+  const refusal = async () => (await first.predastore('recover', 'accept', '--yes')).stderr;
   expect(await refusal()).toContain('Complete or abort them first');
-  expect(await second.predastore('recovery', 'complete', '--all', '--yes')).toMatchObject({
+  expect(await second.predastore('recover', 'complete', '--all', '--yes')).toMatchObject({
     code: 1,
     stdout: expect.stringContaining('1 upload completed; 2 kept'),
   });
-  const [{ upload_id: id }] = (await first.json('recovery', 'status')).uploads;
+  const [{ upload_id: id }] = (await first.json('recover', 'status')).uploads;
   expect((await first.predastore('recovery', 'complete', '--upload', id, '--force', '--yes')).code).toBe(1);
   await followRemedy(first, report, 'Check their sizes, and run', ({ run }) =>
     run('predastore recovery abort', { append: '--yes' }),

@@ -5,7 +5,7 @@ import { ACCESS, JSON_OPTION } from '../shared-options.ts';
 
 export const RECOVER = {
   args: '[CLUSTER]',
-  summary: 'recover a stopped node from its disks, peers and backups; a dry run without --apply',
+  summary: 'recover a stopped node, and then review and accept the result',
   options: {
     '--disk PATH...': 'a surviving disk of the node',
     '--backup PATH...': 'a metadata backup, or a directory of them',
@@ -27,9 +27,11 @@ export const RECOVER = {
     '--check-view DIR': '',
     '--check-index DIR': '',
   },
-  details: `Stop the node, or every node if the cluster does not serve. Run this on each, repeat it with --apply, and
-start them. It deletes nothing. If it is interrupted, repeat it. CLUSTER is the configuration file of the nodes
-(PREDASTORE_CONFIG).`,
+  details: `Without a subcommand, it recovers a node from its disks, peers and backups; without --apply it
+only prints the plan. Stop the node, or every node if the cluster does not serve. Run this on each, repeat it
+with --apply, and start them. It deletes nothing. If it is interrupted, repeat it. CLUSTER is the configuration
+file of the nodes (PREDASTORE_CONFIG). The subcommands are those of \`predastore recovery\`, and need running
+nodes.`,
 } as const;
 
 export const REBUILD_METADATA = {

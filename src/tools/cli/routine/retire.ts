@@ -183,7 +183,7 @@ async function takeOut(departure: Departure, member: Member | undefined): Promis
     }
   }
   await untilMembersSettled(calls);
-  if (isLost) await untilRebuilt(calls);
+  if (isLost) await waitUntil(() => rebuildObstacle(calls));
 }
 
 function untilMembersSettled(calls: NodeCalls): Promise<void> {
@@ -195,12 +195,16 @@ function untilMembersSettled(calls: NodeCalls): Promise<void> {
   });
 }
 
-function untilRebuilt(calls: NodeCalls): Promise<void> {
-  return waitUntil(async () => {
-    const health = await calls.askAny('AdminHealth', {});
-    const reason = health.reasons[0] ?? health.summary;
-    if (health.lost_objects !== undefined)
-      throw new CommandError(EXIT.failed, `the node is removed. ${reason}`);
-    return health.caught_up ? undefined : `Waiting for the other nodes to rebuild its shards. ${reason}`;
-  });
+/** Says why the shards of a removed node are not rebuilt yet; undefined once they are. */
+export async function rebuildObstacle(calls: NodeCalls): Promise<string | undefined> {
+  const health = await calls.askAny('AdminHealth', {});
+  const reason = health.reasons[0] ?? health.summary;
+  if (health.lost_objects !== undefined)
+    throw new CommandError(EXIT.failed, `the node is removed. ${reason}`);
+  if (health.caught_up) return undefined;
+  const ids = await calls.storageNodes();
+  const reports = await Promise.all(ids.map((id) => calls.report(id, 'AdminStatus')));
+  const silent = ids.find((_id, index) => reports[index] === undefined);
+  if (silent === undefined) return `Waiting for the other nodes to rebuild its shards. ${reason}`;
+  return `The node is removed, but this command also waits for node ${silent}, which does not answer. Start it. If it is permanently lost too, run "predastore node replace ${silent} --force" or "predastore node retire ${silent} --force" in another terminal now.`;
 }

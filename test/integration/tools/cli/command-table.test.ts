@@ -49,6 +49,7 @@ test('the overview fits on one screen, and says where the manual is', async () =
   expect(text.split('\n').length).toBeLessThanOrEqual(30);
   expect(text.split('\n').filter((line) => line.length > 80)).toEqual([]);
   expect(nounsOf(COMMANDS)).toEqual(expect.arrayContaining(listedIn(text)));
+  expect(listedIn(text)).toEqual(expect.arrayContaining(['check', 'recover']));
   expect(text).not.toContain('CLUSTER');
 });
 
