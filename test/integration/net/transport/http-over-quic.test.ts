@@ -237,18 +237,18 @@ withCore(
   },
 );
 
-/** A site whose probes fail at once until `mend` is called. Its clock stands still. */
+/** A site whose probes fail at once until `restore` is called. Its clock stands still. */
 async function siteWithFailingQuic(handler) {
   const clock = new TestClock();
   const made = await httpsSite(handler, clock);
   const quic = await host(digestOfBody, { port: made.port, shown: await certify(Buffer.alloc(32, 8)) });
-  return { ...made, clock, mend: () => quic.secure(certificate) };
+  return { ...made, clock, restore: () => quic.secure(certificate) };
 }
 
 withCore('a site returns to QUIC soon after a failed probe, although HTTPS never failed', async () => {
-  const { site, ask, clock, mend } = await siteWithFailingQuic(digestOfBody);
+  const { site, ask, clock, restore } = await siteWithFailingQuic(digestOfBody);
   await ask();
-  mend();
+  restore();
   await clock.advance(5_000);
   // An idle site is not probed, and the request that starts the next probe does not wait for it.
   expect(clock.pending).toBe(0);
@@ -259,11 +259,11 @@ withCore('a site returns to QUIC soon after a failed probe, although HTTPS never
 
 withCore('a slow HTTPS request is aborted once QUIC answers, so that it can be repeated there', async () => {
   let hasArrived = false;
-  const { site, ask, clock, mend } = await siteWithFailingQuic(() => (hasArrived = true));
+  const { site, ask, clock, restore } = await siteWithFailingQuic(() => (hasArrived = true));
   let failure;
   ask().catch((error) => (failure = error));
   await until(() => Promise.resolve(hasArrived));
-  mend();
+  restore();
   await until(() => clock.advance(500).then(() => failure !== undefined));
   expect(failure.code).toBe('peer-unreachable');
   expect(failure.cause.code).toBe('ECONNRESET');
