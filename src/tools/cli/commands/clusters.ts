@@ -2,7 +2,7 @@
 // config/3node.toml and keeps its files in $PREDA_DIR, by default /tmp/predastore/3node.
 
 import { readdirSync, statSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Config } from '../../../contracts/config/config.ts';
 import { loadConfig } from '../../../contracts/config/load-config.ts';
@@ -21,6 +21,12 @@ const ROOT_DEFAULT = '/tmp/predastore';
 /** $PREDA_DIR, or /tmp/predastore/<cluster>. */
 export function clusterDirectory(name = USUAL_CLUSTER): string {
   return chosenDirectory() ?? join(ROOT_DEFAULT, basename(name, '.toml'));
+}
+
+/** Many systems empty /tmp when they start. */
+export function rebootNote(directory: string): readonly string[] {
+  if (!resolve(directory).startsWith('/tmp/')) return [];
+  return [`${directory} may not survive a reboot. To keep data, set PREDA_DIR to a directory outside /tmp.`];
 }
 
 export function chosenDirectory(): string | undefined {

@@ -10,7 +10,7 @@ import { reportEvent } from '../command.ts';
 import { drawLine, printLines } from '../terminal.ts';
 import { ClusterAccess } from './cluster-access.ts';
 import { ClusterWatcher, describeCluster, requestsOf } from './cluster-state.ts';
-import { endpointsOf, clusterNamed } from './clusters.ts';
+import { endpointsOf, clusterNamed, rebootNote } from './clusters.ts';
 import { untilServing } from './node-readiness.ts';
 import { prepare } from './local.ts';
 import { awsLines, awsVariables } from './shell-lines.ts';
@@ -76,6 +76,7 @@ async function showReady(cluster: LocalCluster, started: readonly NodeId[], flag
     ...awsLines(cluster),
     '',
     `Ctrl-C stops ${isAll ? 'everything' : 'what was started here'}; the data stays.`,
+    ...rebootNote(cluster.directory),
   ]);
 }
 

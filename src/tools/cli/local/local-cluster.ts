@@ -5,8 +5,9 @@ import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { open, readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { CHANGED_ADDRESS_REMEDY } from '../../../contracts/config/address.ts';
 import { nodeOf, processNodes, type Config, type NodeConfig } from '../../../contracts/config/config.ts';
-import { invalidConfig, PredastoreError } from '../../../base/core/errors.ts';
+import { invalidConfig, PredastoreError, rootCodeOf } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { processFlagsFor } from '../../../base/platform/process-flags.ts';
@@ -87,7 +88,7 @@ export class LocalCluster {
   async requireSpaceAndAddresses(): Promise<void> {
     const { config, directory } = this;
     for (const node of this.nodes) {
-      if ((await this.pidOf(node.id)) !== undefined) continue;
+      if ((await this.pidOf(node.id).catch(this.#explainDenial)) !== undefined) continue;
       const data = dataDirectoryOf(directory, node.id);
       // The module loads the native core, which other commands of a cluster do not need.
       const { systemFiles } = await import('../../../base/platform/files.ts');
@@ -95,7 +96,10 @@ export class LocalCluster {
       if (!existsSync(data.path)) await requireStartupSpace(systemFiles, [data.path]);
       const obstacle = await findListenProblem({ config, node }, data);
       if (obstacle === undefined) continue;
-      const { problem, remedy, takenFor } = obstacle;
+      const { problem, takenFor } = obstacle;
+      const remedy = obstacle.remedy.startsWith(CHANGED_ADDRESS_REMEDY)
+        ? 'A development cluster needs all addresses of its configuration file on this machine.'
+        : obstacle.remedy;
       const isOther = takenFor !== undefined && resolve(takenFor) !== resolve(directory);
       const there = isOther
         ? `${problem}, of the cluster in ${takenFor}. Set PREDA_DIR=${takenFor} if you mean that one, or stop it first.`
@@ -107,7 +111,8 @@ export class LocalCluster {
   /** Makes the directory with key and certificates, where they are missing. Starts nothing. */
   async prepare(): Promise<void> {
     const { config, directory, clock, random } = this.#options;
-    for (const path of ['', 'logs', 'run']) await ensurePrivateDirectory(join(directory, path));
+    for (const path of ['', 'logs', 'run'])
+      await ensurePrivateDirectory(join(directory, path)).catch(this.#explainDenial);
     if (!existsSync(this.encryptionKeyFile)) await createMasterKey(this.encryptionKeyFile, random);
     // Loaded on demand, because no other command needs the certificate library.
     const { openS3Authority } = await import('../../../net/pki/s3-authority.ts');
@@ -118,6 +123,12 @@ export class LocalCluster {
     const hosts = endpointNames(config, config.nodes);
     await ensureCertificates({ directory: join(directory, 'certs'), hosts, authority, clock, random });
   }
+
+  /** The default directory belongs to the first user who has run a cluster on this machine. */
+  readonly #explainDenial = (error: unknown): never => {
+    if (rootCodeOf(error) !== 'EACCES') throw error;
+    throw invalidConfig(`you may not write to ${this.directory}. Set PREDA_DIR to another directory.`, error);
+  };
 
   get encryptionKeyFile(): string {
     return join(this.directory, 'encryption.key');
