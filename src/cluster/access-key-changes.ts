@@ -77,7 +77,7 @@ export class AccessKeyChanges {
     };
     const record = session === undefined ? asked : limitedBySession(asked, session);
     if (!(await keys.add(record))) throw invalidRequest(`there is a key ${id} already`);
-    logger.warn('an access key was created', { id, account, name });
+    logger.info('an access key was created', { id, account, name });
     return { ...describe(record), secret_access_key: secret };
   };
 
@@ -121,7 +121,7 @@ export class AccessKeyChanges {
       return { ...rest, ...this.#limits(request, before) };
     });
     if (changed === undefined) throw noSuchKey(id);
-    this.#parts.logger.warn('an access key was limited', { id, expires: changed.expires });
+    this.#parts.logger.info('an access key was limited', { id, expires: changed.expires });
     return describe(changed);
   };
 
@@ -130,7 +130,7 @@ export class AccessKeyChanges {
     const { access_key_id: id, keep_created: keepsCreated = false } = request;
     const ofUser = await this.#endIfUser(request);
     const removed = await (keepsCreated ? deleteKey(keys, id) : keys.change(id, () => undefined));
-    if (removed !== undefined) logger.warn('an access key was revoked', { id, account: removed.account });
+    if (removed !== undefined) logger.info('an access key was revoked', { id, account: removed.account });
     // A thief may have deleted the key after creating others with it.
     const created = keepsCreated ? [] : [...ofUser, ...(await this.#revokeDescendants(id, removed))];
     const also_revoked = created.slice(0, ACCESS_KEYS_PER_PAGE_MAX).map((record) => record.id);
@@ -181,7 +181,7 @@ export class AccessKeyChanges {
     const { keys, logger } = this.#parts;
     const revoked = await revokeDescendants(keys, () => descendantsOf(keys.list(), id, own));
     for (const { id: key, account } of revoked)
-      logger.warn('an access key was revoked with its creator', { id: key, account, creator: id });
+      logger.info('an access key was revoked with its creator', { id: key, account, creator: id });
     return revoked;
   }
 

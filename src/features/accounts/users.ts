@@ -97,7 +97,7 @@ export class Users {
     const user = existing(slot);
     const key = await keys.userKeys.keyForOperator(user, request.new_key === true);
     const outcome = { is_new_user: isNewUser, is_new_key: key.isNew };
-    logger.warn('an operator added or changed a user', {
+    logger.info('an operator added or changed a user', {
       name,
       account,
       id: key.id,
