@@ -54,8 +54,11 @@ async function watch(line, pattern, variables) {
   return printed.stdout;
 }
 
-test('status begins with the verdict, and shows capacity and where the node is', async () => {
-  const { code, stdout } = await run('status');
+test('status begins with the verdict, and with --verbose shows capacity and where the node is', async () => {
+  expect((await run('status')).stdout).toMatch(
+    /^Healthy: [^]*^Stored: .*\nStill fits: .*\n\nnode 1 {2}ready .*\n$/m,
+  );
+  const { code, stdout } = await run('status --verbose');
   const { hostname } = new URL(cluster.endpoint(1));
   expect(code).toBe(0);
   expect(stdout).toMatch(/^Healthy: /);
