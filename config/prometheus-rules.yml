@@ -2,6 +2,18 @@
 groups:
   - name: predastore
     rules:
+      # Covers every finding that needs a person, apart from those that have their own rule below.
+      - alert: PredastoreFinding
+        expr: >-
+          max by (code, severity, node) (predastore_cluster_findings{severity=~"critical|warning",
+          code!~"node-down|port-blocked|objects-lost|overloaded|vault-unavailable|deletions-held",
+          code!~"disk-failed|disk-refuses-writes|disk-nearly-full|metadata-nearly-full|view-damaged",
+          code!~"repair-failing|backup-failing|class-(full|overflowing|lacks-disks)",
+          code!~"replication-(failed|paused|behind|excluded)"})
+        for: 10m
+        annotations:
+          summary: 'The cluster has the finding {{ $labels.code }}{{ with $labels.node }} on node {{ . }}{{ end }}.'
+          action: 'predastore status gives the cause and the remedy.'
       - alert: PredastoreNodeDown
         expr: up{job="predastore"} == 0
         for: 10m
@@ -66,12 +78,12 @@ groups:
           summary: 'The metadata view of node {{ $labels.instance }} differed from those of other nodes ({{ $labels.outcome }}).'
           action: 'A diverged view is replaced automatically: check that disk. Contested views have no majority: start every node so that one can form, and delete no view.'
       - alert: PredastoreMetadataNearlyFull
-        expr: max(predastore_metadata_used_fraction) > 0.85
+        expr: max(predastore_metadata_used_fraction) and on () predastore_cluster_findings{code=~"metadata-(nearly-)?full"}
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: 'Metadata storage is {{ $value | humanizePercentage }} full. At 100 % new objects are refused.'
-          action: 'Raise [nats] max_file_store_bytes on every node, or delete objects.'
+          action: 'predastore status gives the remedy.'
       - alert: PredastoreDiskNearlyFull
         expr: max by (instance) (predastore_disk_nearly_full) > 0
         for: 10m

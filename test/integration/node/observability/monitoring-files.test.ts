@@ -99,6 +99,40 @@ function alertCase(values, alerts) {
   );
 });
 
+(hasPromtool ? test : test.skip)(
+  'a finding raises one alert with its severity, unless it needs no person',
+  () => {
+    const cases = [
+      ['shared-nats-unavailable', 'critical', ['Finding']],
+      ['clock-wrong', 'warning', ['Finding']],
+      ['metadata-nearly-full', 'warning', ['MetadataNearlyFull']],
+      ['disk-slow', 'advice', []],
+    ];
+    expectRulesToPass(
+      cases.map(([code, severity, alerts]) => ({
+        interval: '1m',
+        input_series: ['a', 'b'].flatMap((instance) => [
+          { series: `predastore_metadata_used_fraction{instance="${instance}"}`, values: '0.5x40' },
+          {
+            series: `predastore_cluster_findings{code="${code}",severity="${severity}",node="1",instance="${instance}"}`,
+            values: '1x40',
+          },
+        ]),
+        promql_expr_test: [
+          {
+            expr: 'count by (alertname, severity) (ALERTS{alertstate="firing"})',
+            eval_time: '30m',
+            exp_samples: alerts.map((name) => ({
+              labels: `{alertname="Predastore${name}",severity="${severity}"}`,
+              value: 1,
+            })),
+          },
+        ],
+      })),
+    );
+  },
+);
+
 function expectRulesToPass(tests) {
   const directory = mkdtempSync(join(tmpdir(), 'predastore-alerts-'));
   const file = join(directory, 'tests.json');
