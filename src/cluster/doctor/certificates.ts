@@ -7,14 +7,9 @@ import { X509Certificate, createPrivateKey } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { messageOf } from '../../base/core/errors.ts';
-import { DAY_MS } from '../../base/platform/clock.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
+import { EXPIRY_WARNING_MS, RENEW } from '../health/node-findings.ts';
 import { failed, ok, unknown, warning, type Check } from './check.ts';
-
-/** A node renews its own certificate 30 days before the end, as ACME clients usually do. */
-const EXPIRY_WARNING_MS = 21 * DAY_MS;
-export const RENEW =
-  'Replace the files of --tls-cert and --tls-key. A running node renews a certificate that it issued.';
 
 export interface CertificatePlan {
   readonly certFile: string;
@@ -55,7 +50,7 @@ export async function checkCertificate(
   return warning('certificates', `${certFile} is valid for none of ${names.join(', ')}.`, remedy);
 }
 
-export function checkExpiry(subject: string, expiresMs: number, nowMs: number): Check {
+function checkExpiry(subject: string, expiresMs: number, nowMs: number): Check {
   const day = new Date(expiresMs).toISOString().slice(0, 10);
   if (expiresMs <= nowMs) return failed('certificates', `${subject} expired on ${day}.`, RENEW);
   if (expiresMs - nowMs < EXPIRY_WARNING_MS)

@@ -32,6 +32,13 @@ const finding = declareFindings({
     remedy: 'Replace any disk that has failed.',
     check: 'disks',
   },
+  'class-lower-parity': {
+    severity: 'advice',
+    meaning: 'Objects have less parity than the code of their storage class.',
+    remedy:
+      'The nodes restore it in the background, unless moves are paused or the class lacks room or disks.',
+    check: 'redundancy',
+  },
   'class-overflowing': {
     severity: 'warning',
     meaning: 'A storage class is full, and its new objects go to other disks.',
@@ -173,8 +180,8 @@ function forWrites(status: Status, shardsPerNode: number): Status {
 export function classFaultsOf(one: ClassHealth, nodes: readonly NodeObservation[]): readonly Detection[] {
   const { name, underprotected_objects: weak } = one;
   if (weak === undefined) return diskFaultsOf(one, nodes);
-  const fault = `Storage class ${name} has ${counted(weak, 'object')} with less parity than its code. The nodes restore it in the background, unless moves are paused or the class lacks room or disks.`;
-  return [general('catching-up', [], fault), ...diskFaultsOf(one, nodes)];
+  const fault = `Storage class ${name} has ${counted(weak, 'object')} with less parity than its code.`;
+  return [finding('class-lower-parity', [], fault), ...diskFaultsOf(one, nodes)];
 }
 
 function diskFaultsOf(one: ClassHealth, nodes: readonly NodeObservation[]): readonly Detection[] {

@@ -7,7 +7,6 @@
 import { assert } from '../../base/core/assert.ts';
 import { FINDING_TEXT_MAX, FINDINGS_MAX, SEVERITIES } from '../../contracts/findings.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
-import type { CheckName } from '../doctor/check.ts';
 
 export type Finding = NonNullable<ReplyOf<'AdminHealth'>['findings']>[number];
 
@@ -18,7 +17,7 @@ interface Kind {
   /** `ID` stands for the first node of the finding. */
   readonly remedy: string;
   /** The check under which `doctor` lists it. Default: `node`. */
-  readonly check?: CheckName;
+  readonly check?: string;
 }
 
 /** A finding before it is formatted. */

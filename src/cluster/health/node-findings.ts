@@ -1,13 +1,17 @@
 // Detects the faults that nodes report of themselves, and that cost no tolerance of failures.
 
+import { DAY_MS } from '../../base/platform/clock.ts';
 import { releaseText } from '../../base/platform/version.ts';
-import { checkExpiry, RENEW } from '../doctor/certificates.ts';
 import { declareFindings, detected, type Detection } from './findings.ts';
 import { nodeList } from './phrases.ts';
 import type { NodeObservation } from './shard-state.ts';
 
 type Status = NonNullable<NodeObservation['status']>;
 
+/** A node renews its own certificate 30 days before the end, as ACME clients usually do. */
+export const EXPIRY_WARNING_MS = 21 * DAY_MS;
+export const RENEW =
+  'Replace the files of --tls-cert and --tls-key. A running node renews a certificate that it issued.';
 export const CONFLICT_REMEDY = 'Afterwards, confirm it with `predastore config check`.';
 
 const finding = declareFindings({
@@ -123,10 +127,10 @@ function holdsOf({ deletion_holds: holds = [] }: Partial<Status>, onlyDelays: bo
 
 function certificateFinding({ id, status }: NodeObservation, nowMs: number): Detection | undefined {
   if (status?.certificate_expires === undefined) return undefined;
-  const expiresMs = Date.parse(status.certificate_expires);
-  const { result, detail } = checkExpiry(`The certificate of node ${id}`, expiresMs, nowMs);
-  if (result === 'ok') return undefined;
-  return finding(result === 'failed' ? 'certificate-expired' : 'certificate-expiring', [id], detail);
+  const leftMs = Date.parse(status.certificate_expires) - nowMs;
+  const text = `The certificate of node ${id} ${leftMs > 0 ? 'expires' : 'expired'} on ${status.certificate_expires.slice(0, 10)}.`;
+  if (leftMs >= EXPIRY_WARNING_MS) return undefined;
+  return finding(leftMs > 0 ? 'certificate-expiring' : 'certificate-expired', [id], text);
 }
 
 /** Nodes of releases up to 0.6.0 name the damage only in their readiness check. */

@@ -83,7 +83,8 @@ export async function withWork(observed: Observations, ask: AskNode, clock: Cloc
       inTime(id, 'AdminMaintenance'),
       status.replication ?? inTime(id, 'AdminReplication'),
     ]);
-    return { ...node, work, status: { ...status, ...(replication && { replication }) } };
+    if (replication === undefined) return { ...node, work: 'silent' };
+    return { ...node, work, status: { ...status, replication } };
   };
   const lister = observed.nodes.find(({ status }) => status?.ready === true && status.webhooks !== undefined);
   const [listed, ...nodes] = await Promise.all([

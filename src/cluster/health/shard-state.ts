@@ -13,7 +13,7 @@ const finding = declareFindings({
     severity: 'critical',
     meaning: 'A node does not answer.',
     remedy:
-      'Start it, for example with "systemctl start predastore" on its machine. For the cause, run "predastore doctor" there.',
+      'If it is stopped, start it, for example with "systemctl start predastore" on its machine. For the cause, run "predastore doctor" there.',
   },
   'node-not-ready': {
     severity: 'critical',

@@ -49,7 +49,8 @@ const finding = declareFindings({
   'replication-behind': {
     severity: 'warning',
     meaning: 'A version has waited for six hours.',
-    remedy: 'Check the other site, the link to it, and its rate limit.',
+    remedy:
+      'Check the other site, the link to it, and its rate limit. The status of replication has the last error.',
   },
   'replication-excluded': {
     severity: 'warning',
@@ -58,12 +59,12 @@ const finding = declareFindings({
   },
   'webhook-behind': {
     severity: 'warning',
-    meaning: 'A webhook has an event that is six hours old, or drops events.',
+    meaning: 'A webhook has an event that is six hours old, or fails and drops events.',
     remedy: 'Repair the receiver, or remove the webhook.',
   },
   'webhook-failing': {
     severity: 'advice',
-    meaning: 'The last delivery to a webhook has failed, and is retried.',
+    meaning: 'The last delivery to a webhook has failed, or it has dropped events in the last six hours.',
     remedy: 'Check the receiver.',
   },
   'shards-damaged': {
@@ -115,13 +116,13 @@ export function reencodingFindingsOf(nodes: readonly NodeObservation[]): readonl
 /** Only the node that replicates reports any counts. */
 export function replicationFindingsOf({ status }: NodeObservation, nowMs: number): readonly Detection[] {
   if (status?.replication === undefined) return [];
-  const { state, oldest, problem, failed_versions: failed = 0, excluded = {} } = status.replication;
+  const { state, oldest, failed_versions: failed = 0, excluded = {} } = status.replication;
   return detected(
     failed > 0 &&
       finding('replication-failed', [], `Other sites have refused ${counted(failed, 'version')}.`),
     state === 'paused' && finding('replication-paused', []),
     isOlder(oldest, BACKLOG_AGE_MAX_MS, nowMs) &&
-      finding('replication-behind', [], `A version from ${oldest} is not replicated yet. ${problem}`),
+      finding('replication-behind', [], `A version from ${oldest} is not replicated yet.`),
     UNINTENDED_EXCLUSIONS.some((cause) => (excluded[cause] ?? 0) > 0) && finding('replication-excluded', []),
   );
 }
@@ -132,11 +133,12 @@ export function webhookFindingsOf(webhooks: Webhooks | string, nowMs: number): r
     return [general('not-reported', [], `The state of the webhooks is unknown: ${webhooks}`)];
   return webhooks.flatMap(
     ({ name, backlog, dropped, failure, oldest_event: oldest = '', last_drop: drop }) => {
-      const drops = failure !== undefined && drop !== undefined && !isOlder(drop, BACKLOG_AGE_MAX_MS, nowMs);
-      const cause = failure === undefined ? 'is slow' : `fails (${failure})`;
+      const drops = drop !== undefined && !isOlder(drop, BACKLOG_AGE_MAX_MS, nowMs);
+      const cause = failure === undefined ? 'has fallen behind' : `fails (${failure})`;
       const text = `Webhook ${name} ${cause}, with ${counted(backlog, 'event')} waiting and ${dropped} dropped.`;
-      if (drops || isOlder(oldest, BACKLOG_AGE_MAX_MS, nowMs)) return finding('webhook-behind', [], text);
-      return failure === undefined ? [] : finding('webhook-failing', [], text);
+      if ((drops && failure !== undefined) || isOlder(oldest, BACKLOG_AGE_MAX_MS, nowMs))
+        return finding('webhook-behind', [], text);
+      return failure === undefined && !drops ? [] : finding('webhook-failing', [], text);
     },
   );
 }

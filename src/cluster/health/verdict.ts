@@ -394,7 +394,7 @@ function criticalDomainLimits(
   );
 }
 
-/** The verdict covers a domain of one node, and nobody expects a cluster to survive its only domain. */
+/** The verdict covers a domain of one node, and no cluster can survive its only domain. */
 function domainLimit(name: string, members: Membership['nodes'], text: string): Detection {
   const ids = members.filter(({ domain }) => domain === name).map(({ node }) => node);
   return general(ids.length > 1 && ids.length < members.length ? 'weak-layout' : 'layout', ids, text);

@@ -72,7 +72,6 @@ const replicationSummary = object(
   {
     state: text(64),
     oldest: text(64),
-    problem: text(8192),
     failed_versions: counter('Versions that a destination refused.').optional(),
     excluded: dictionary(64, integer(Number.MAX_SAFE_INTEGER)).optional(),
   },

@@ -168,7 +168,10 @@ account_id = "000000000000"`;
       // The few dead bytes of earlier tests count as room too.
       expect((free - available) / raw).toBeCloseTo(0.05, 2);
       await open('Cluster');
-      await page.locator('.figures').getByText('of further objects, at most').waitFor();
+      await page
+        .locator('.figures')
+        .getByText(/of further objects at RS.*, at most/)
+        .waitFor();
       await inspect('cluster');
     },
     LIMIT_MS,

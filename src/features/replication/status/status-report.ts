@@ -34,6 +34,7 @@ export class StatusReport {
   readonly #metrics: ReplicationMetrics;
   readonly #sinceStart = { copied: 0, copied_bytes: 0, refused: 0 };
   #lastComplete: SiteCounts = new Map();
+  #published = noCounts();
 
   constructor(parts: StatusReportParts) {
     this.#parts = parts;
@@ -71,23 +72,16 @@ export class StatusReport {
       this.#metrics.addSite(name);
       if (!term.isCounted) mergeCounts(counts, new Map([[name, ONE_KEY]]), Math.max);
     }
+    this.#published = totalOf(counts.values());
     this.#metrics.set({ state: stateOf(term), sites: counts, nowMs: clock.nowMs() });
     await saved.save(this.#lastComplete).catch((error: unknown) => this.#warn(error));
   }
 
   /** For the status of the node, which must not wait for the counts to be exact. */
   brief(term: LeaderTerm | undefined): NonNullable<ReplyOf<'AdminStatus'>['replication']> {
-    if (term === undefined) return { state: 'elsewhere', oldest: '', problem: '' };
-    const counts = this.#countsOf(term);
-    const { oldest, failed_versions, excluded } = fieldsOf(totalOf(counts.values()));
-    const problem = [...counts.keys()].map((site) => term.problemOf(site)).find(Boolean) ?? '';
-    return {
-      state: stateOf(term),
-      oldest,
-      problem: problem.slice(0, PROBLEM_LENGTH_MAX),
-      failed_versions,
-      excluded,
-    };
+    if (term === undefined) return { state: 'elsewhere', oldest: '' };
+    const { oldest, failed_versions, excluded } = fieldsOf(this.#published);
+    return { state: stateOf(term), oldest, failed_versions, excluded };
   }
 
   /** `term` is undefined if this node is not the leader. */

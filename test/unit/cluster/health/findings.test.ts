@@ -29,7 +29,7 @@ const SOUND = {
   ...{ state: 'Follower', ready: true, caught_up: true, data_shards: 2, parity_shards: 1, lowest_parity: 1 },
   ...{ metadata_replicas: 3, metadata_replicas_following: 3, repairs_owed: 0, shards_missing: 0, objects: 7 },
   ...{ unreachable_ports: [], version: '1.0.0', cluster_version: 1, disks: [DISK], ...SPACE },
-  replication: { state: 'elsewhere', oldest: '', problem: '' },
+  replication: { state: 'elsewhere', oldest: '' },
 };
 const WORK = { repair: { sweep_failed: 0 }, scrub: { damaged: 0, completed: '' } };
 const CLASS = {
@@ -111,6 +111,7 @@ const CASES = Object.entries({
   ],
   unknown: [
     ['not-reported', { work: null }],
+    ['not-reported', first({ replication: undefined })],
     ['not-reported', first({ webhooks: 1 })],
   ],
   advice: [
@@ -125,6 +126,22 @@ const CASES = Object.entries({
     ['mixed-versions', first({ version: '1.1.0' })],
     ['upgrade-unfinished', { all: { cluster_version_max: 2 } }],
     ['webhook-failing', webhook(0)],
+    [
+      'webhook-failing',
+      { all: { webhooks: 1 }, webhooks: [{ name: 'w', backlog: 0, dropped: 9, last_drop: inDays(0) }] },
+    ],
+    [
+      'class-lower-parity',
+      {
+        ...classes({}),
+        first: {
+          reencoding: {
+            state: 'paused',
+            classes: [{ storage_class: 'STANDARD', underprotected_objects: 1 }],
+          },
+        },
+      },
+    ],
     ['shards-damaged', { work: { scrub: { damaged: 1, completed: '' } } }],
     ['scrub-late', { work: { scrub: { damaged: 0, completed: inDays(-61) } } }],
   ],
@@ -224,7 +241,7 @@ test.each([
   ['a sound cluster', {}],
   ['a disk above its own watermark', disk({ free_bytes: 10, near_full_bytes: 5 })],
   ['space that is about to return', disk({ free_bytes: 10, waiting_bytes: 40, waiting_seconds: 60 })],
-  ['a short outage of another site', site({ oldest: inDays(0), problem: 'down' })],
+  ['a short outage of another site', site({ oldest: inDays(0) })],
   ['the nodes of one machine', { all: { critical_domains: ['a'] }, domains: ['a', 'a', 'a'] }],
 ])('%s needs no action', async (_name, fault) => {
   const { health } = await askNode(scriptedCluster(fault));
