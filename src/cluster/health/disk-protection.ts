@@ -34,6 +34,12 @@ const finding = declareFindings({
     remedy: 'Free space on that disk, or replace it.',
     check: 'disks',
   },
+  'mirror-awaits-upgrade': {
+    severity: 'advice',
+    meaning: 'The metadata gets no copy on another disk until the upgrade is complete.',
+    remedy: 'Keep a backup of the metadata elsewhere until then.',
+    check: 'redundancy',
+  },
   'drain-stalled': {
     severity: 'advice',
     meaning: 'Shards cannot leave a disk that is being drained.',
@@ -142,8 +148,8 @@ export function mirrorLimits(holders: readonly NodeObservation[]): readonly Dete
   const finalize = 'No other disk mirrors the metadata until you run "predastore upgrade finalize".';
   const key =
     'Keep a copy of the encryption key and the configuration (/etc/predastore) off this machine. No disk can be read without the key.';
-  return [
-    ...(states.includes('awaits-finalize') ? [finalize] : []),
-    ...(holders.length === 1 && states.length > 0 ? [key] : []),
-  ].map((text) => general('layout', [], text));
+  return detected(
+    states.includes('awaits-finalize') && finding('mirror-awaits-upgrade', [], finalize),
+    holders.length === 1 && states.length > 0 && general('layout', [], key),
+  );
 }

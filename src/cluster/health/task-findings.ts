@@ -103,14 +103,18 @@ export function taskFindingsOf({ id, status, work }: NodeObservation, nowMs: num
   );
 }
 
-/** For a cluster that has caught up, because re-encoding also waits for repair. */
-export function reencodingFindingsOf(nodes: readonly NodeObservation[]): readonly Detection[] {
+/** Re-encoding also waits for repair, so it needs a person only once the cluster has caught up. */
+export function reencodingFindingsOf(
+  nodes: readonly NodeObservation[],
+  isCaughtUp: boolean,
+): readonly Detection[] {
   const waiting = nodes
     .flatMap(({ status }) => status?.reencoding ?? [])
     .flatMap((report) => [report, ...(report.classes ?? [])])
     .find(({ state }) => state === 'waiting');
   if (waiting === undefined) return [];
-  return [finding('reencoding-stalled', [], `Re-encoding cannot continue. ${waiting.problem ?? ''}`)];
+  const text = `Re-encoding cannot continue. ${waiting.problem ?? ''}`;
+  return [isCaughtUp ? finding('reencoding-stalled', [], text) : general('catching-up', [], text)];
 }
 
 /** Only the node that replicates reports any counts. */

@@ -130,7 +130,7 @@ export function healthOf(observed: Observations, nowMs: number): Health {
     ...nodeFindingsOf([...nodes, ...gateways], nowMs),
     ...nodes.flatMap(lowSpaceOf),
     ...nodes.flatMap((node) => [...taskFindingsOf(node, nowMs), ...replicationFindingsOf(node, nowMs)]),
-    ...(health.caught_up ? reencodingFindingsOf(nodes) : []),
+    ...reencodingFindingsOf(nodes, health.caught_up),
     ...webhookFindingsOf(webhooks, nowMs),
     ...unusableSpaceOf(health),
   ];

@@ -92,7 +92,7 @@ function missingRoom(
   const { node, bytes } = space.shortfall(layout, grown(space.usedBytes, growth), reserve) ?? {};
   if (node === undefined) return missingProtectedRoom(space, layout, grown(space.bytesOfOnlyClass, growth));
   if (bytes === undefined)
-    return `Node ${node} does not report its disk space. Check its version and disks with "predastore status".`;
+    return `Node ${node} does not report its disk space. Check its version and disks with "predastore status --verbose".`;
   const cause = `RS ${codeName(layout)} needs about ${gib(bytes.needed)} more on ${disksOf(space)}node ${node}, which has ${gib(bytes.available)} above its reserve of ${percent(space.reserveOn(node, reserve))}`;
   return `${cause}. Add disks, delete objects, or choose a code with less overhead.`;
 }

@@ -64,7 +64,9 @@ export function upgradeStateOf(nodes: readonly NodeRelease[]): UpgradeState {
     return { state: 'later-release', clusterVersion, summary, nextStep };
   }
   if (stored >= CLUSTER_VERSION) {
-    const summary = `The upgrade is finalized. Releases that do not support cluster version ${stored} refuse this cluster.`;
+    const progress =
+      earlier.length > 0 ? `An earlier release runs on ${nodeList(earlier)}` : 'The upgrade is finalized';
+    const summary = `${progress}. Releases that do not support cluster version ${stored} refuse this cluster.`;
     return {
       state: 'finalized',
       clusterVersion,

@@ -75,7 +75,7 @@ const replicationSummary = object(
     failed_versions: counter('Versions that a destination refused.').optional(),
     excluded: dictionary(64, integer(Number.MAX_SAFE_INTEGER)).optional(),
   },
-  'These fields of `s3.admin.replication`, without a wait for exact counts; absent before 0.7.0.',
+  'A recent summary of `s3.admin.replication`; absent before 0.7.0.',
 );
 
 const metadataServers = list(

@@ -11,8 +11,8 @@ export const DOCTOR = {
     '--all': 'the same as --verbose',
   },
   details: `The command lists the findings of "predastore status". In addition, every node checks its own
-machine and the ports of the others. If a node of this machine is down, the command
-checks its files, disks and ports itself; run it as root then. Each disk gets a small temporary file.
+machine and the ports of the others. If a node of this machine is down, the command checks its files,
+disks and ports itself; run it as root then. Each disk gets a small temporary file.
 A check that could not be made is "unknown". The exit code is 1 if a check failed, and otherwise 0.`,
 } as const;
 

@@ -118,6 +118,7 @@ const CASES = Object.entries({
     ['weak-layout', { all: { critical_domains: ['rack'] }, domains: ['rack', 'rack', 'other'] }],
     ['lower-parity', first({ lowest_parity: 0, reencoding: { state: 'running' } })],
     ['space-unusable', first({ ...LARGE, disks: [{ ...DISK, ...LARGE }] })],
+    ['mirror-awaits-upgrade', first({ metadata_mirrors: { state: 'awaits-finalize' } })],
     ['drain-stalled', disk({ state: 'draining', problem: 'no room' })],
     ['link-slow', first({ shard_peers: [peer(2, 90), peer(3, 1)] })],
     ['disk-slow', first({ metadata_pace: { slow_disk: true, sync_ms: 90, peer_sync_ms: 1 } })],
