@@ -6,7 +6,7 @@
 set -eu
 cd "$(dirname "$0")/../.."
 commit="$(git rev-parse --quiet --verify "${1:-}^{commit}")" || {
-  echo 'Name the tag or commit of the previous release: make bench-release PREVIOUS=v0.6.0' >&2
+  echo 'Name the tag or commit of the previous release: make bench-release PREVIOUS=COMMIT' >&2
   exit 2
 }
 shift
