@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CreateBucketCommand, PutObjectCommand } from '@aws-sdk/client-s3';
+import { CLUSTER_VERSION } from '../../../src/contracts/cluster-version.ts';
 import { setNetwork } from '../growth/hosts.ts';
 import type { SeededChance } from '../seeded-chance.ts';
 import { tell } from '../soak/supervised-run.ts';
@@ -23,6 +24,8 @@ const WRONG_CLOCK_MS = 75_000;
 /** Follows docs/guide/upgrade.md. */
 export async function upgrade({ machines, volume }: Site, deb: string): Promise<void> {
   await machines[0].run('predastore status --wait');
+  const upgradeStatus = async () => JSON.parse(await machines[0].run('predastore upgrade status --json'));
+  const needsFinalizing = (await upgradeStatus()).cluster_version < CLUSTER_VERSION;
   for (const machine of machines) {
     // Release 0.6.0 and earlier ones close their ports when they stop.
     const keepsPorts = Number(await machine.run('systemctl show -P NFileDescriptorStore predastore')) > 0;
@@ -30,9 +33,10 @@ export async function upgrade({ machines, volume }: Site, deb: string): Promise<
     const restart = () => machine.run('systemctl restart predastore; predastore status --wait');
     await (machine === machines[0] && !keepsPorts ? volume.duringOutage(restart) : restart());
   }
-  const { state } = JSON.parse(await machines[0].run('predastore upgrade status --json'));
-  assert.equal(state, 'ready-to-finalize');
-  await machines[0].run('predastore upgrade finalize');
+  assert.equal((await upgradeStatus()).state, needsFinalizing ? 'ready-to-finalize' : 'finalized');
+  if (needsFinalizing) await machines[0].run('predastore upgrade finalize');
+  const { next_step: nextStep } = await upgradeStatus();
+  assert(!nextStep, `the upgrade has not ended: ${nextStep}`);
 }
 
 /** A further client uploads until it has been refused for a while. */
