@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # Takes a small site through its life, on installed packages under systemd (docs/internals/reliability.md).
 #
-#   --from DEB     the package of the earlier release, with which the site begins
-#   --to DEB       the package to which it is upgraded
-#   --machines N   1 or 3; default 3
-#   --minutes N    default 60
-#   --seed TEXT    repeats the sizes, the order of the events and the machines that they hit
-#   --only EVENT   sets the site up with --to, and runs only this event; you can repeat the option
+#   --from DEB         the package of the earlier release, with which the site begins
+#   --to DEB           the package to which it is upgraded
+#   --machines N       1 or 3; default 3
+#   --minutes N        default 60
+#   --last-minutes N   extends the last quarter to this length, so that a slow leak shows
+#   --seed TEXT        repeats the sizes, the order of the events and the machines that they hit
+#   --only EVENT       sets the site up with --to, and runs only this event; you can repeat the option
 #
 # With `guests` as the first argument, it instead measures what a client with one address feels of trouble on its
 # node. That takes --to, --machines and --only, and also needs Go:

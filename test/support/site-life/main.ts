@@ -2,7 +2,8 @@
 //
 // The first quarter has the upgrade and the full disks, and the third the other events in a drawn order. The
 // second and the fourth have only the applications' load, so their levels are comparable. A quarter whose events
-// need more time makes the run longer.
+// need more time makes the run longer. The nodes restart in the third quarter, so a slow leak shows only within
+// the last one, which --last-minutes extends.
 
 import assert from 'node:assert/strict';
 import { resolve } from 'node:path';
@@ -12,7 +13,8 @@ import { createNetwork } from '../growth/hosts.ts';
 import { SeededChance } from '../seeded-chance.ts';
 import { tell } from '../soak/supervised-run.ts';
 import * as events from './events.ts';
-import { growthProblems, levelOf, meanOf, type Level } from './levels.ts';
+import { growthProblems, leakProblems, meanOf, meansOfParts, PARTS, type Sample } from './growth.ts';
+import { levelOf } from './levels.ts';
 import { Operator } from './operator.ts';
 import { drawMachines, setUp, type Site } from './site.ts';
 
@@ -26,6 +28,7 @@ const { values: options } = parseArgs({
     to: { type: 'string' },
     machines: { type: 'string', default: '3' },
     minutes: { type: 'string', default: '60' },
+    'last-minutes': { type: 'string' },
     only: { type: 'string', multiple: true },
     seed: { type: 'string', default: String(Date.now()) },
   },
@@ -46,6 +49,8 @@ for (const name of options.only ?? [])
 assert(['1', '3'].includes(options.machines), '--machines takes 1 or 3');
 assert(Number(options.minutes) > 0, '--minutes takes a positive number');
 const quarterMs = (Number(options.minutes) * 60_000) / 4;
+const lastMs = options['last-minutes'] === undefined ? quarterMs : Number(options['last-minutes']) * 60_000;
+assert(lastMs >= quarterMs, '--last-minutes takes at least a quarter of --minutes');
 const work = process.env['SITE_DIRECTORY'];
 const chance = new SeededChance(options.seed);
 createNetwork();
@@ -59,16 +64,16 @@ async function live(): Promise<void> {
   const failures = () => site.applications.reduce((sum, one) => sum + one.failures, 0);
   const verify = () => Promise.all(site.applications.map((application) => application.verify()));
 
-  async function calm(name: string, endMs: number): Promise<Level> {
+  async function calm(name: string, endMs: number, samplesMin = 1): Promise<Sample[]> {
     const [levels, failuresBefore] = [[], failures()];
     do {
       await operator.look(name);
       levels.push(await levelOf(site));
       if (levels.length % 4 === 1) tell(`  ${JSON.stringify(meanOf(levels.slice(-1)))}`);
       await sleep(SAMPLE_MS);
-    } while (Date.now() < endMs);
+    } while (Date.now() < endMs || levels.length < samplesMin);
     if (failures() > failuresBefore) problems.push(`applications have failed during ${name}`);
-    return meanOf(levels);
+    return levels;
   }
 
   async function happen(names: readonly string[]): Promise<void> {
@@ -80,7 +85,7 @@ async function live(): Promise<void> {
     }
   }
 
-  async function quarter(name: string, names: readonly string[] = []): Promise<Level> {
+  async function quarter(name: string, names: readonly string[] = []): Promise<Sample[]> {
     tell(name);
     const endMs = Date.now() + quarterMs;
     await happen(names);
@@ -91,9 +96,15 @@ async function live(): Promise<void> {
     await quarter('the first quarter', ['upgrade', 'full-disks']);
     const second = await quarter('the second quarter');
     await quarter('the third quarter', chance.shuffled(['power-cut', 'lost-disk', 'new-subnet']));
-    const last = await quarter('the last quarter');
-    tell(`means of the second and the last quarter: ${JSON.stringify([second, last])}`);
-    problems.push(...growthProblems(second, last));
+    tell('the last quarter');
+    const last = await calm('the last quarter', Date.now() + lastMs, PARTS);
+    // Both quarters follow restarts, so only periods of the same length are comparable.
+    const beginning = last.slice(0, Math.ceil((last.length * quarterMs) / lastMs));
+    const [before, after] = [meanOf(second), meanOf(beginning)];
+    tell(`means of the second quarter and of as much of the last: ${JSON.stringify([before, after])}`);
+    tell(`means of the parts of the last quarter: ${JSON.stringify(meansOfParts(last))}`);
+    problems.push(...growthProblems(before, after));
+    problems.push(...leakProblems(last).map((problem) => `within the last quarter, ${problem}`));
   }
 
   await (options.only === undefined ? allQuarters() : happen(options.only));
