@@ -29,8 +29,7 @@ test('an SQS ARN that names no webhook is refused only after the operator has ch
     accounts: [accountId],
   });
   await addQueue('jobs');
-  // These nodes run as those of `dev` do, for which only --verbose prints advice.
-  await followRemedy(terminalOf(cluster), 'doctor --verbose', 'To refuse new ones', async ({ run }) => {
+  await followRemedy(terminalOf(cluster), 'doctor', 'To refuse new ones', async ({ run }) => {
     await run('predastore config set');
     await run('predastore restart');
   });

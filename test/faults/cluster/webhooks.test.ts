@@ -115,8 +115,7 @@ test('every acknowledged write is delivered in order although the delivering mac
     return backlog === 17 && failure !== undefined;
   });
   await expectFinding(cluster, survivor, 'webhook-failing', 'advice');
-  // These nodes run as those of `dev` do, for which only --verbose prints advice.
-  expect((await cluster.predastore('status', '--verbose')).text).toMatch(
+  expect((await cluster.shell(survivor, 'predastore status')).text).toMatch(
     /Webhook hook fails \(.*\), with 17 events waiting/,
   );
 
