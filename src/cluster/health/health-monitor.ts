@@ -144,11 +144,15 @@ export class HealthMonitor {
     return health;
   }
 
-  #publish(health: Partial<Health>): void {
+  #publishFindings({ findings = [] }: Partial<Health>): void {
     this.#findings.clear();
-    for (const { code, severity, nodes } of health.findings ?? [])
+    for (const { code, severity, nodes } of findings)
       for (const node of nodes.length === 0 ? [''] : nodes)
         this.#findings.set(1, { code, severity, node: String(node) });
+  }
+
+  #publish(health: Partial<Health>): void {
+    this.#publishFindings(health);
     this.#tolerated.set(health.failures_tolerated ?? UNKNOWN);
     this.#toleratedMax.set(health.failures_tolerated_max ?? UNKNOWN);
     this.#caughtUp.set(health.caught_up === true ? 1 : 0);

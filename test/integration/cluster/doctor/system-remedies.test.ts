@@ -6,7 +6,6 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
-import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { systemFiles } from '../../../../src/base/platform/files.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { checkSynchronization } from '../../../../src/cluster/doctor/clocks.ts';
