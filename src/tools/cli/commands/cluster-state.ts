@@ -329,9 +329,14 @@ function pendingWorkOf(status: NodeState['status']): readonly string[] {
   ];
 }
 
-/** `predastore dev` has started the nodes, so advice for production does not apply. */
-export function isDevelopment(nodes: readonly NodeState[]): boolean {
-  return nodes.some(({ pid }) => pid !== undefined);
+/** A cluster of `predastore dev` needs no advice on its machine, which has no code, or on its speed. */
+export function isNeedlessAdvice(
+  nodes: readonly NodeState[],
+  severity: string,
+  code: string | undefined,
+): boolean {
+  const isDevelopment = nodes.some(({ pid }) => pid !== undefined);
+  return isDevelopment && severity === 'advice' && (code === undefined || code === 'no-native-core');
 }
 
 /** One line for the whole cluster; `perSecond` is the rate of S3 requests. */

@@ -30,7 +30,7 @@ import type { DOCTOR } from '../declarations/doctor.ts';
 import type { Input } from '../input.ts';
 import { EXIT, report } from '../command.ts';
 import { clusterAccess, variable, type ClusterAccess } from './cluster-access.ts';
-import { ClusterWatcher, isDevelopment } from './cluster-state.ts';
+import { ClusterWatcher, isNeedlessAdvice, type NodeState } from './cluster-state.ts';
 import { defaultNode } from './default-node.ts';
 import { checkLocalNode, checkRunning, localNodes, type LocalNode } from './doctor-local.ts';
 import { NodeCalls } from './node-calls.ts';
@@ -58,16 +58,19 @@ interface Answers {
 export async function doctor(input: Input<typeof DOCTOR>): Promise<number> {
   const { flags } = input;
   const { access } = locate(input);
-  let hidden: readonly Finding['severity'][] = ['info'];
+  let nodes: readonly NodeState[] = [];
   const findings = attempt('cluster', async () => {
     if (access === undefined) return [];
-    const { nodes, health } = await statusFacts(access, CONNECT_TIMEOUT_MS);
-    if (isDevelopment(nodes)) hidden = ['info', 'advice'];
-    return (health.findings ?? []).flatMap(findingRows);
+    const facts = await statusFacts(access, CONNECT_TIMEOUT_MS);
+    nodes = facts.nodes;
+    return (facts.health.findings ?? []).flatMap(findingRows);
   });
   const rows = worstFirst<Row>((await Promise.all([findings, machineRows(input)])).flat());
   const result = rows[0]?.result ?? 'unknown';
-  const lines = doctorLines(rows, flags.verbose === true || flags.all === true ? [] : hidden);
+  const urgent = rows.filter(
+    (row) => row.result !== 'ok' && !isNeedlessAdvice(nodes, severityOf(row), row.code),
+  );
+  const lines = doctorLines(rows, flags.verbose === true || flags.all === true ? rows : urgent);
   report(flags, { result, counts: countsOf(rows), checks: rows }, lines);
   return result === 'failed' ? EXIT.failed : EXIT.ok;
 }
@@ -199,12 +202,8 @@ function countsOf(rows: readonly Row[]): Readonly<Record<Result, number>> {
 }
 
 /** Nodes with the same result share its lines. */
-export function doctorLines(
-  rows: readonly Row[],
-  hidden: readonly Finding['severity'][] = [],
-): readonly string[] {
+export function doctorLines(rows: readonly Row[], shown = rows): readonly string[] {
   const counts = countsOf(rows);
-  const shown = rows.filter((row) => !hidden.includes(severityOf(row)));
   const merged = new Map<string, readonly [Row, readonly number[]]>();
   for (const { node = [], ...row } of shown) {
     const key = JSON.stringify(row);

@@ -10,7 +10,7 @@ import { rateText } from '../../../cluster/health/slow-nodes.ts';
 import type { Health, Membership } from '../../../cluster/health/verdict.ts';
 import { accountRemovalLines, type AccountRemovals } from './account-removal-text.ts';
 import { classCapacityLines } from './class-capacity-text.ts';
-import { describeNode, isDevelopment, type ClusterState, type NodeState } from './cluster-state.ts';
+import { describeNode, isNeedlessAdvice, type ClusterState, type NodeState } from './cluster-state.ts';
 
 export interface StatusFacts extends ClusterState {
   readonly natsProblem: string | undefined;
@@ -46,9 +46,10 @@ function indented(line: string): string {
 
 /** Findings of the severity `info` only explain why a cluster has not caught up, or describe its layout. */
 function findingLines({ nodes, health }: ClusterState, isVerbose: boolean): readonly string[] {
-  const hidden = isVerbose ? [] : [health.caught_up && 'info', isDevelopment(nodes) && 'advice'];
+  const isHidden = (severity: string, code: string): boolean =>
+    severity === 'info' ? health.caught_up : isNeedlessAdvice(nodes, severity, code);
   return (health.findings ?? [])
-    .filter(({ severity }) => !hidden.includes(severity))
+    .filter(({ severity, code }) => isVerbose || !isHidden(severity, code))
     .flatMap(({ severity, code, message, remedy }) => [
       `  ${severity.padEnd(8)}  ${message} [${code}]`,
       ...(remedy === '' ? [] : [`${' '.repeat(12)}${remedy}`]),

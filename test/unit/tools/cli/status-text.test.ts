@@ -122,3 +122,17 @@ test('deleted data is shown with the time at which it becomes free', () => {
   ]);
   expect(lines.join()).toContain('(5.0 GiB live, 4.0 GiB waiting, 6.0 GiB dead)');
 });
+
+test('a development cluster shows its faults, but no advice on its speed', () => {
+  const findings = ['no-native-core', 'webhook-failing'].map((code) => ({
+    code,
+    severity: 'advice',
+    remedy: '',
+  }));
+  const codesWith = (pid) =>
+    statusLines({ nodes: [node(1, {}, { pid })], health: { ...HEALTHY, findings } }, false)
+      .join()
+      .match(/\[.+?\]/g);
+  expect(codesWith(7)).toEqual(['[webhook-failing]']);
+  expect(codesWith(undefined)).toHaveLength(2);
+});
