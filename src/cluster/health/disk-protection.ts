@@ -13,7 +13,8 @@ const finding = declareFindings({
   'disk-failed': {
     severity: 'critical',
     meaning: 'A disk is missing, returns errors or is read-only.',
-    remedy: '"predastore disk list" shows when it is active again, after you have repaired or replaced it.',
+    remedy:
+      'Mount a new disk before you replace a lost one. "predastore disk list" shows when it is active again, after you have repaired or replaced it.',
     check: 'disks',
   },
   'disk-refuses-writes': {

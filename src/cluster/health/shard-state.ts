@@ -13,7 +13,7 @@ const finding = declareFindings({
     severity: 'critical',
     meaning: 'A node does not answer.',
     remedy:
-      'If it is stopped, start it, for example with "systemctl start predastore" on its machine. For the cause, run "predastore doctor" there.',
+      'If it is stopped, start it, for example with "systemctl start predastore" on its machine. If it runs but stays silent, restart it. For the cause, run "predastore doctor" there.',
   },
   'node-not-ready': {
     severity: 'critical',

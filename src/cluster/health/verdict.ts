@@ -111,14 +111,18 @@ export function healthOf(observed: Observations, nowMs: number): Health {
   const { obstacles, limits, ...health } = withClasses(observed, holders);
   const { storage_classes: classes = [] } = health;
   const slowness = slownessOf(nodes);
-  const isNamed = ({ id }: NodeObservation): boolean =>
-    obstacles.some((one) => ['node-down', 'node-not-ready'].includes(one.code) && one.nodes.includes(id));
+  const full = fullStorageFaultsOf(nodes, takersOf(holders, membership));
+  /** Selects the nodes without such a finding, so that no fault is named twice. */
+  const without =
+    (...codes: readonly string[]) =>
+    ({ id }: NodeObservation): boolean =>
+      ![...obstacles, ...full].some((one) => codes.includes(one.code) && one.nodes.includes(id));
   // Commands that wait print the first reason, so it must be one that delays them.
   const ofStorage = [
     ...obstacles,
-    ...[...nodes, ...gateways].filter((node) => !isNamed(node)).flatMap(serviceFaultsOf),
+    ...[...nodes, ...gateways].filter(without('node-down', 'node-not-ready')).flatMap(serviceFaultsOf),
     ...holders.flatMap(diskFaultsOf),
-    ...fullStorageFaultsOf(nodes, takersOf(holders, membership)),
+    ...full,
     ...classes.flatMap((one) => classFaultsOf(one, nodes)),
     ...parityFindingsOf(nodes, health),
     ...slowness.filter(({ text }) => !obstacles.some((one) => one.text === text)),
@@ -128,7 +132,7 @@ export function healthOf(observed: Observations, nowMs: number): Health {
   const detections = [
     ...ofStorage,
     ...nodeFindingsOf([...nodes, ...gateways], nowMs),
-    ...nodes.flatMap(lowSpaceOf),
+    ...nodes.filter(without('storage-full')).flatMap(lowSpaceOf),
     ...nodes.flatMap((node) => [...taskFindingsOf(node, nowMs), ...replicationFindingsOf(node, nowMs)]),
     ...reencodingFindingsOf(nodes, health.caught_up),
     ...webhookFindingsOf(webhooks, nowMs),

@@ -277,6 +277,13 @@ test('a node whose S3 port cannot be reached degrades the cluster, but delays no
   });
 });
 
+test('full disks are not also called nearly full', async () => {
+  const { health } = await askNode(
+    scriptedCluster({ all: { full_disks: 1, disks: [{ ...DISK, free_bytes: 1 }] } }),
+  );
+  expect(health.findings.map(({ code }) => code)).toEqual(['storage-full']);
+});
+
 test('a report that never comes hides no other finding', async () => {
   const { membership, report } = scriptedCluster(first({ webhooks: 1, vault_problem: 'it is sealed' }));
   const hanging = (id, name) =>
