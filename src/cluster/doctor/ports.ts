@@ -101,7 +101,9 @@ function explain(kind: ProbeResult['kind'], id: NodeId, isPartial: boolean): rea
   const cause = isPartial
     ? 'Other ports of the machine respond, so'
     : 'Check that the machine is running, and';
-  return ['does not answer at', `${cause} ${allow}.${moved}`];
+  // The kernel accepts TCP connections for a process that hangs.
+  const hung = isPartial ? ' If they are allowed, restart the node, which may hang.' : '';
+  return ['does not answer at', `${cause} ${allow}.${moved}${hung}`];
 }
 
 function describe(target: Target): string {
