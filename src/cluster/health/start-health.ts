@@ -16,12 +16,12 @@ import type { BlobContext } from '../../objects/object-context.ts';
 import { probePort } from '../../base/platform/port-probe.ts';
 import type { ShardClient } from '../../storage/shards/shard-client.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
-import type { GatewayRegistry } from '../gateways/gateway-registry.ts';
 import type { ClusterRing } from '../cluster-ring.ts';
 import type { ClusterMembership } from '../membership.ts';
 import { describeMembers } from '../layout/describe-members.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { StatusCache } from './status-cache.ts';
+import type { Membership } from './verdict.ts';
 
 interface HealthPlan {
   readonly config: Config;
@@ -29,7 +29,7 @@ interface HealthPlan {
   readonly metadata: MetadataPlane;
   readonly ring: ClusterRing;
   /** Absent on a fenced node. */
-  readonly gateways?: Pick<GatewayRegistry, 'describe'> | undefined;
+  readonly gateways?: { describe(): Pick<Membership, 'gateways'> } | undefined;
 }
 
 interface CoveragePlan extends Omit<HealthPlan, 'statuses'> {
