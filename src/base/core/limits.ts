@@ -418,7 +418,7 @@ export const METADATA_LOW_FRACTION = 0.85;
 /** Callers that may wait for the view at once; the next one is refused. */
 export const VIEW_WAITERS_MAX = 100_000;
 /** The size limit of the repair journal. Beyond it, a degraded write is still recorded in `missing`. */
-export const REPAIR_JOURNAL_BYTES_MAX = GIB;
+export const REPAIR_JOURNAL_BYTES_MAX = 1024 * MIB;
 
 // --- Disk
 /** A segment file rolls before it grows past this. */
