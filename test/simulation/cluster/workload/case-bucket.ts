@@ -3,6 +3,7 @@
 import { createHash } from 'node:crypto';
 import type { OperationName, ReplyOf } from '../../../../src/contracts/operations.ts';
 import type { Answer } from './caller.ts';
+import { md5Of } from './contents.ts';
 import { ABSENCES } from './reads.ts';
 import { ACCOUNTS, type Request, type World } from './world.ts';
 
@@ -86,7 +87,7 @@ export class CaseBucket {
     return { body, VersionId };
   }
 
-  /** Opens an upload, and sends one part. */
+  /** Opens an upload, and sends one part. Half of the uploads ask for the ETag that `put -` gets. */
   async beginUpload(members: object = {}) {
     const { UploadId } = await this.send('CreateMultipartUpload', { ...this.object, ...members });
     const [upload, body] = [{ ...this.object, UploadId }, this.#newBody()];
@@ -94,7 +95,15 @@ export class CaseBucket {
     const MultipartUpload = { Parts: [{ PartNumber: 1, ETag }] };
     return {
       body,
-      complete: () => this.send('CompleteMultipartUpload', { ...upload, MultipartUpload }),
+      complete: async () => {
+        const FullObjectMD5 = body[0]! % 2 === 0;
+        const reply = await this.send('CompleteMultipartUpload', {
+          ...upload,
+          MultipartUpload,
+          FullObjectMD5,
+        });
+        if (FullObjectMD5 && reply.ETag !== `"${md5Of(body)}"`) this.report('its ETag is not its MD5');
+      },
       isOpen: async () => (await this.#find('ListParts', upload))?.reply?.Parts?.length === 1,
     };
   }
