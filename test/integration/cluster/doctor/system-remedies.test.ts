@@ -37,7 +37,7 @@ function terminalWith(program: string, script: string): Terminal {
   };
 }
 
-const printed = (check) => async () => doctorLines([await check()].flat(), true).join('\n');
+const printed = (check) => async () => doctorLines([await check()].flat()).join('\n');
 
 test('a clock that is not synchronized', async () => {
   const terminal = terminalWith(
