@@ -29,7 +29,6 @@ export const UNREACHABLE: Readonly<Record<string, readonly string[]>> = {
   ],
   'They need a row of a sidecar that passes its checks but does not decode, which no node writes.': [
     'cluster/node-recovery/shard-metadata.ts nodesNamedByShards',
-    'cluster/reencoding/reencode-blob.ts decodeIfPossible',
     'objects/recovery/embedded-record-table.ts #addSeal',
     'objects/write/embedded-record.ts allowsAnyDisk',
     'objects/write/embedded-record.ts decodeEmbeddedRecord',
