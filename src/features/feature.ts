@@ -49,6 +49,8 @@ export interface MetadataContext extends BusContext {
   readonly untilMirrored: () => Promise<void>;
   /** Derive secrets from it at once, because the node zeroes it after the start. */
   readonly clusterKey: Uint8Array;
+  /** The old key of a rotation, which is zeroed too. It may be stolen, so it must authenticate nobody. */
+  readonly previousKey: Uint8Array | undefined;
 }
 
 /** What a storage node has just before it serves requests. */

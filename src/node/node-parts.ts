@@ -210,6 +210,7 @@ export class NodeParts {
     const opened = {
       metadata,
       clusterKey: keys.clusterKey,
+      previousKey: keys.previousMasterKey,
       directory: this.#directory,
       outdatedMirrors,
       untilMirrored,

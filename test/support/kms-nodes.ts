@@ -62,6 +62,7 @@ export function kmsNodes(vault = undefined, clock = new TestClock()) {
   return {
     start: (more = {}) => new KmsKeys({ ...parts, ...more }),
     keys,
+    cipher,
     clock,
     rows,
     forgotten,

@@ -44,6 +44,8 @@ const LOOK_EVERY_MS = 3_600_000;
 export interface KmsKeysParts extends VaultSecretsParts, KeyDeletionParts {
   readonly buckets: () => readonly BucketRecord[];
   readonly cipher: SecretCipher;
+  /** Decrypts the secrets from before a change of the cluster key. It never encrypts. */
+  readonly previousCipher: SecretCipher | undefined;
   readonly copies: Pick<KeyCopies, 'requireDurable' | 'restore'>;
   readonly erasure: Pick<KeyErasure, 'refresh' | 'reportOn'>;
   readonly region: string;
@@ -53,7 +55,7 @@ export interface KmsKeysParts extends VaultSecretsParts, KeyDeletionParts {
 type Request = RequestOf<'AdminKms'>;
 interface NextSecrets {
   readonly secret: string;
-  /** Secrets that Vault has wrapped again, by their earlier wrapping. */
+  /** Secrets that were wrapped again, by their earlier wrapping. */
   readonly rewrapped: ReadonlyMap<string, string>;
 }
 const NO_SECRETS: NextSecrets = { secret: '', rewrapped: new Map() };
@@ -300,15 +302,22 @@ export class KmsKeys implements KmsSecrets, KeyService, SecretSource {
   }
 
   /**
-   * Vault also wraps the old secrets under its newest key version, so that it may retire the earlier
-   * versions.
+   * A rotation also wraps the old secrets under the present cluster key, or the newest version of the Vault
+   * key, so that the operator may retire the earlier one.
    */
   async #nextSecrets(record: KmsKeyRecord): Promise<NextSecrets> {
-    const { guard: vaultKey, secrets } = record;
     const rewrapped = new Map<string, string>();
-    if (vaultKey !== undefined)
-      for (const wrapped of secrets) rewrapped.set(wrapped, await this.#vault.rewrap(vaultKey, wrapped));
+    for (const wrapped of record.secrets) rewrapped.set(wrapped, await this.#rewrap(record, wrapped));
     return { secret: await this.#newSecret(record), rewrapped };
+  }
+
+  #rewrap({ id, guard: vaultKey }: KmsKeyRecord, wrapped: string): string | Promise<string> {
+    if (vaultKey !== undefined) return this.#vault.rewrap(vaultKey, wrapped);
+    const { cipher, previousCipher, random } = this.#parts;
+    // The copies recognize a secret by its wrapping, so one that the present key opens must not change.
+    if (cipher.decrypt(id, wrapped) !== undefined) return wrapped;
+    const text = previousCipher?.decrypt(id, wrapped);
+    return text === undefined ? wrapped : cipher.encrypt(id, text, random);
   }
 
   #changed(
@@ -375,7 +384,8 @@ export class KmsKeys implements KmsSecrets, KeyService, SecretSource {
       return this.#vault.unwrap({ vaultKey, wrapped, arn: this.#arnOf(record) });
     const secret = this.#unwrap(record, generation);
     if (secret !== undefined) return secret;
-    throw new PredastoreError('metadata-corrupt', `encryption key ${id} cannot be read`);
+    const remedy = `If the cluster key was changed, start the nodes with the old one as --previous-encryption-key-file, and run "predastore kms rotate ${id}".`;
+    throw new PredastoreError('metadata-corrupt', `encryption key ${id} cannot be read. ${remedy}`);
   }
 
   #unwrap({ id, secrets }: KmsKeyRecord, generation: number): CustomerKey | undefined {
@@ -383,7 +393,8 @@ export class KmsKeys implements KmsSecrets, KeyService, SecretSource {
     if (wrapped === undefined) return undefined;
     const known = this.#unwrapped.get(wrapped);
     if (known !== undefined) return known;
-    const text = this.#parts.cipher.decrypt(id, wrapped);
+    const { cipher, previousCipher } = this.#parts;
+    const text = cipher.decrypt(id, wrapped) ?? previousCipher?.decrypt(id, wrapped);
     if (text === undefined) return undefined;
     const secret = { bytes: Buffer.from(text, 'base64') };
     this.#unwrapped.set(wrapped, secret);

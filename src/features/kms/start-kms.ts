@@ -19,7 +19,7 @@ import { resultHandlers } from '../../s3/service/handler.ts';
 import type { MetadataContext } from '../feature.ts';
 
 export function startKms(node: MetadataContext, { clock, random, logger, metrics, spaceAccounts }: Runtime) {
-  const { config, time, gate, metadata, clusterKey, directory, outdatedMirrors } = node;
+  const { config, time, gate, metadata, clusterKey, previousKey, directory, outdatedMirrors } = node;
   const runtime = { clock, random, metrics, logger: logger.child({ part: 'key service' }) };
   const vault = config.vault && new VaultTransit(config.vault, runtime);
   const copies = keyCopiesOf(node, runtime);
@@ -42,6 +42,7 @@ export function startKms(node: MetadataContext, { clock, random, logger, metrics
     gate,
     buckets: () => metadata.usage.buckets(),
     cipher: kmsKeyCipher(clusterKey),
+    previousCipher: previousKey && kmsKeyCipher(previousKey),
     vault,
     copies,
     erasure,

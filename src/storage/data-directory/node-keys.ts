@@ -19,7 +19,7 @@ import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 /** The keys that open a node's store. */
 export interface StoreKeys {
   readonly masterKey: Buffer;
-  /** The previous encryption key, during a key rotation. */
+  /** The previous encryption key or cluster key, during a key rotation. */
   readonly previousMasterKey: Buffer | undefined;
 }
 

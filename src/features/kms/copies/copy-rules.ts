@@ -1,7 +1,8 @@
 // Decides which records a node keeps as copies of a KMS key, and what they add to outdated metadata.
 //
 // After a recovery, one id can have several histories: the default key of an account may be created again,
-// and a key may be rotated again. The copies then hold the last record of each.
+// and a key may be rotated again. The copies then hold the last record of each. The first rotation under a
+// new cluster key changes the wrapping of every secret, and so begins another history too.
 //
 // Invariants:
 //   1. Adding a copy never drops a secret. Only `withoutErased` does.

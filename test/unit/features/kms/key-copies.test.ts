@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { SecretCipher } from '../../../../src/auth/secret-cipher.ts';
 import { PredastoreError } from '../../../../src/base/core/errors.ts';
 import { silentLogger as logger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
@@ -91,6 +92,40 @@ beforeEach(() => {
 afterEach(async () => {
   await stop(1, 2, 3);
   rmSync(root, { recursive: true });
+});
+
+/** Restarts the key service of node 1 with these ciphers. */
+function restartWith(ciphers) {
+  nodes[1].kms = metadata.start({ copies: nodes[1].copies, ...ciphers });
+  return nodes[1].kms;
+}
+
+test('after a change of the cluster key, a secret needs the old one only until a rotation with both', async () => {
+  const first = await encrypt();
+  const cipher = new SecretCipher(systemRandom.bytes(32));
+  expect(() => restartWith({ cipher }).secretOf(first.kms)).toThrow('--previous-encryption-key-file');
+  expect(nodes[1].kms.lacksSecretOf(first, [])).toBe(false);
+  await rotate(first.id);
+  const second = await encrypt();
+
+  expect(restartWith({ cipher, previousCipher: metadata.cipher }).secretOf(first.kms)).toEqual(first.secret);
+  await rotate(first.id);
+  const third = await encrypt();
+  metadata.rows.clear();
+  restartWith({ cipher });
+  for (const { kms, secret } of [first, second, third]) {
+    expect(await nodes[1].kms.secretOf(kms)).toEqual(secret);
+    expect(() => nodes[2].kms.secretOf(kms)).toThrow('cannot be read');
+  }
+  expect(await nodes[1].copies.erase(markDeleted(third))).toEqual([]);
+  expect(await secretsOn(1, first.id)).toEqual([]);
+});
+
+test('a previous key that is still the cluster key changes no wrapping', async () => {
+  const { id, record } = await encrypt();
+  restartWith({ previousCipher: metadata.cipher });
+  await rotate(id);
+  expect(metadata.rows.get(id).secrets).toEqual([...record.secrets, expect.any(String)]);
 });
 
 test('the copies of other machines replace lost secrets, and no new secret takes their numbers', async () => {
