@@ -137,7 +137,7 @@ export const BUCKET = table('Predefined buckets, one entry each.', {
 
 /** The keys are those of the Go version. */
 export const IAM = table(
-  'Spinifex IAM identities (docs/reference/iam.md).',
+  'Spinifex IAM identities (docs/reference/spinifex-integration.md).',
   {
     master_key_path: path('File with the key that encrypts the IAM secrets.', {
       required: true,

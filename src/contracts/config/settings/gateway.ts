@@ -63,7 +63,7 @@ const SETTINGS = {
     },
   ),
   path_style_hosts: list(
-    'Host names that always use path-style requests (docs/guide/proxies.md). "*", the default in files with [[host]] entries, matches all outside `domains`.',
+    'Host names that always use path-style requests (docs/reference/s3-compatibility.md). "*", the default in files with [[host]] entries, matches all outside `domains`.',
     {
       default: [],
       check: each(
