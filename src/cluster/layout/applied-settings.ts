@@ -27,6 +27,15 @@ export const settingStateFields = fields(
 
 type SettingState = TypeOf<typeof settingStateFields>;
 
+/** They cannot prevent a start, and without them the node could delete what the operator wants to keep. */
+const NEVER_IGNORED = [
+  'lifecycle.enabled',
+  'metadata_copies.keep',
+  'orphans.enabled',
+  'orphans.grace_seconds',
+  'reclaim.grace_seconds',
+];
+
 const IGNORING =
   'The node ignores the settings of the cluster. Remove --ignore-cluster-settings or PREDASTORE_IGNORE_CLUSTER_SETTINGS, and restart it.';
 
@@ -56,7 +65,7 @@ export class AppliedSettings {
     this.#ignoresCluster = ignoresClusterSettings === true;
     this.#edits = new EditedFile(config);
     this.#stored = stored;
-    this.#running = this.#wanted = withStoredSettings(config, node, this.#ignoresCluster ? {} : stored);
+    this.#running = this.#wanted = this.#outcomeOf(stored);
     this.#fixed = only(this.#running.applied, (key) => !LIVE_KEYS.includes(key));
   }
 
@@ -74,11 +83,15 @@ export class AppliedSettings {
   take(stored: StoredSettings | undefined): void {
     if (JSON.stringify(stored) === JSON.stringify(this.#stored)) return;
     this.#stored = stored;
-    if (this.#ignoresCluster) return;
-    this.#wanted = withStoredSettings(this.#file, this.#node, stored);
+    this.#wanted = this.#outcomeOf(stored);
     const live = only(this.#wanted.applied, (key) => LIVE_KEYS.includes(key));
     this.#running = withStoredSettings(this.#file, this.#node, { ...this.#fixed, ...live });
     this.#pending = this.states().flatMap(({ key, next }) => (next === undefined ? [] : key));
+  }
+
+  #outcomeOf(stored: StoredSettings = {}): Outcome {
+    const used = this.#ignoresCluster ? only(stored, (key) => NEVER_IGNORED.includes(key)) : stored;
+    return withStoredSettings(this.#file, this.#node, used);
   }
 
   /** What this node would refuse if the cluster stored `settings`, apart from what it refuses already. */

@@ -150,9 +150,24 @@ describe('a node', () => {
 
   test('says so if it is told to ignore the cluster', () => {
     const settings = applied(fileWith(), { 's3.console': false }, { ignoresClusterSettings: true });
-    settings.take({ 'reclaim.grace_seconds': 900 });
-    expect(settings.config).toMatchObject({ s3: { console: true }, reclaim: { graceMs: 600_000 } });
+    settings.take({ 's3.console': false, 'repair.max_mib_per_second': 1 });
+    expect(settings.states().filter(({ source }) => source === 'cluster')).toEqual([]);
+    expect(settings.config).toMatchObject({ s3: { console: true } });
     expect(settings.problems()).toEqual([expect.stringContaining('ignores the settings of the cluster')]);
+  });
+
+  test('deletes nothing earlier because it ignores the cluster', () => {
+    const stored = {
+      'lifecycle.enabled': false,
+      'metadata_copies.keep': 50,
+      'orphans.enabled': false,
+      'orphans.grace_seconds': 86_400,
+      'reclaim.grace_seconds': 86_400,
+    };
+    const settings = applied(fileWith(), stored, { ignoresClusterSettings: true });
+    expect(settings.states()).toEqual(applied(fileWith(), stored).states());
+    settings.take({ ...stored, 'reclaim.grace_seconds': 900 });
+    expect(settings.config).toMatchObject({ reclaim: { graceMs: 900_000 } });
   });
 
   test('reports an edit of its file, unless the cluster sets that key', async () => {
