@@ -27,17 +27,11 @@ export const settingStateFields = fields(
 
 type SettingState = TypeOf<typeof settingStateFields>;
 
-/** They cannot prevent a start, and without them the node could delete what the operator wants to keep. */
-const NEVER_IGNORED = [
-  'lifecycle.enabled',
-  'metadata_copies.keep',
-  'orphans.enabled',
-  'orphans.grace_seconds',
-  'reclaim.grace_seconds',
-];
+/** These tables cannot prevent a start, and without them the node could delete what the operator keeps. */
+const NEVER_IGNORED = /^(lifecycle|metadata_copies|orphans|reclaim)\./;
 
 const IGNORING =
-  'The node ignores the settings of the cluster. Remove --ignore-cluster-settings or PREDASTORE_IGNORE_CLUSTER_SETTINGS, and restart it.';
+  'The node ignores the settings of the cluster, except those for deletions. Remove --ignore-cluster-settings or PREDASTORE_IGNORE_CLUSTER_SETTINGS, and restart it.';
 
 export class AppliedSettings {
   readonly #file: Config;
@@ -90,7 +84,7 @@ export class AppliedSettings {
   }
 
   #outcomeOf(stored: StoredSettings = {}): Outcome {
-    const used = this.#ignoresCluster ? only(stored, (key) => NEVER_IGNORED.includes(key)) : stored;
+    const used = this.#ignoresCluster ? only(stored, (key) => NEVER_IGNORED.test(key)) : stored;
     return withStoredSettings(this.#file, this.#node, used);
   }
 

@@ -21,7 +21,7 @@ export interface NodeSettings {
   readonly usesIamKey?: boolean;
   /** Starts empty even if `basePath` contains data of the Go version. */
   readonly besideGoData?: boolean;
-  /** Ignores the stored settings, except those that delay deletions, in case one prevents the start. */
+  /** Ignores the stored settings, except those for deletions, in case one prevents the start. */
   readonly ignoresClusterSettings?: boolean;
   /** Give Spinifex's volume bucket the fast-read options for Viperblock, if it has none. */
   readonly viperblock?: boolean;

@@ -27,7 +27,7 @@ from variables, as the image does (docs/guide/containers.md)`,
 default: the encryption key, or the [iam] key with [[host]] entries`,
   '--beside-go-data': 'start an empty store next to data of the Go version',
   '--ignore-cluster-settings':
-    'start despite a `predastore config set` that prevents it;\nonly the stored settings that delay deletions apply',
+    'start despite a `predastore config set` that prevents it;\nonly the stored settings for deletions apply',
   '--bind-system-key': "restrict Spinifex's system key to its policy and account",
   '--viperblock': `turn on write-once reads and full copies for Viperblock's chunks
 in the bucket predastore, unless it has fast-read options`,

@@ -159,6 +159,7 @@ describe('a node', () => {
   test('deletes nothing earlier because it ignores the cluster', () => {
     const stored = {
       'lifecycle.enabled': false,
+      'metadata_copies.interval_seconds': 604_800,
       'metadata_copies.keep': 50,
       'orphans.enabled': false,
       'orphans.grace_seconds': 86_400,
@@ -166,7 +167,8 @@ describe('a node', () => {
     };
     const settings = applied(fileWith(), stored, { ignoresClusterSettings: true });
     expect(settings.states()).toEqual(applied(fileWith(), stored).states());
-    settings.take({ ...stored, 'reclaim.grace_seconds': 900 });
+    settings.take({ ...stored, 'reclaim.grace_seconds': 900, 'metadata_copies.keep': 60 });
+    expect(settings.pending).toEqual(['metadata_copies.keep']);
     expect(settings.config).toMatchObject({ reclaim: { graceMs: 900_000 } });
   });
 
