@@ -179,10 +179,11 @@ test('a cluster is operated remotely, with its configuration and key or with an 
   const variables = Object.fromEntries(
     [...text.matchAll(/^export (PREDASTORE_\w+)=(.*)$/gm)].map(([, ...pair]) => pair),
   );
-  expect(elsewhere(['status', '--verbose'], variables)).toEqual({
-    code: 0,
-    text: expect.stringMatching(/^node 3 {2}ready[^]*native core/m),
-  });
+  const verbose = elsewhere(['status', '--verbose'], variables);
+  expect(verbose).toEqual({ code: 0, text: expect.stringMatching(/^node 3 {2}ready/m) });
+  expect(verbose.text).toContain(
+    `The native core is ${core === 'loaded' ? '' : 'not '}loaded on nodes 1, 2, 3`,
+  );
   expect(elsewhere(['repair'], variables)).toEqual({
     code: 0,
     text: expect.stringMatching(/^node 3 {2}last sweep/m),
