@@ -49,7 +49,7 @@ export interface MetadataContext extends BusContext {
   readonly untilMirrored: () => Promise<void>;
   /** Derive secrets from it at once, because the node zeroes it after the start. */
   readonly clusterKey: Uint8Array;
-  /** The old key of a rotation, which is zeroed too. It may be stolen, so it must authenticate nobody. */
+  /** The old key of a rotation, which is zeroed too. It may be stolen, so no login may rely on it. */
   readonly previousKey: Uint8Array | undefined;
 }
 
