@@ -1,7 +1,8 @@
 // `predastore rm` deletes an object, one version of it, or everything under a prefix.
 
+import { DELETIONS_PER_REQUEST_MAX } from '../../../base/core/limits.ts';
 import type { Store } from '../../../net/client/index.ts';
-import type { RequestOf } from '../../../contracts/operations.ts';
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { S3Error, isS3Error, isS3ErrorCode } from '../../../contracts/s3-errors.ts';
 import type { RM } from '../declarations/objects.ts';
 import type { Input } from '../input.ts';
@@ -12,6 +13,8 @@ import { result } from './output.ts';
 import { withStore, type Session } from './store-command.ts';
 
 type Bypass = Pick<RequestOf<'DeleteObjects'>, 'BypassGovernanceRetention'>;
+type Target = RequestOf<'DeleteObjects'>['Delete']['Objects'][number];
+type Refusal = NonNullable<ReplyOf<'DeleteObjects'>['Errors']>[number];
 
 /**
  * What HeadObject answers for a delete marker, and for an SSE-C object without its key. Both can be removed.
@@ -54,21 +57,40 @@ async function removeOne(
 async function removeBelow(store: Store, folder: Location): Promise<number> {
   let removed = 0;
   for await (const { Contents = [] } of pagesOf(store, folder)) {
-    removed += await removeAll(store, folder.bucket, { Objects: Contents.map(({ Key }) => ({ Key })) });
+    const objects = Contents.map(({ Key }) => ({ Key }));
+    throwFirst(await removeAll(store, folder.bucket, objects));
+    removed += objects.length;
   }
   return removed;
 }
 
-/** Like `removeBelow`, for every version and delete marker. */
+/**
+ * Like `removeBelow`, for every version and delete marker. The current one of a key goes last, and only if
+ * all older ones have gone. Otherwise a version that a lock keeps would become current again.
+ */
 export async function removeVersionsBelow(
   store: Store,
   folder: Location,
   bypass: Bypass = {},
 ): Promise<number> {
   let removed = 0;
-  for await (const { Versions = [], DeleteMarkers = [] } of versionPagesOf(store, folder)) {
-    const Objects = [...Versions, ...DeleteMarkers].map(({ Key, VersionId }) => ({ Key, VersionId }));
-    removed += await removeAll(store, folder.bucket, { Objects, ...bypass });
+  /** The current version of the key that may continue on the next page. */
+  let postponed: Target[] = [];
+  for await (const { Versions = [], DeleteMarkers = [], NextKeyMarker } of versionPagesOf(store, folder)) {
+    const listed = [...Versions, ...DeleteMarkers];
+    const targets = (isLatest: boolean): Target[] =>
+      listed
+        .filter(({ IsLatest }) => IsLatest === isLatest)
+        .map(({ Key, VersionId }) => ({ Key, VersionId }));
+    const older = targets(false);
+    const refusals = await removeAll(store, folder.bucket, older, bypass);
+    const kept = new Set([NextKeyMarker, ...refusals.map(({ Key }) => Key)]);
+    // A listing that continues after a deleted `null` version repeats the current version of that key.
+    const current = [...new Map([...postponed, ...targets(true)].map((one) => [one.Key, one])).values()];
+    const last = current.filter(({ Key }) => !kept.has(Key));
+    postponed = current.filter(({ Key }) => kept.has(Key));
+    throwFirst([...refusals, ...(await removeAll(store, folder.bucket, last, bypass))]);
+    removed += older.length + last.length;
   }
   return removed;
 }
@@ -76,15 +98,23 @@ export async function removeVersionsBelow(
 async function removeAll(
   store: Store,
   bucket: string,
-  { Objects, ...bypass }: Pick<RequestOf<'DeleteObjects'>['Delete'], 'Objects'> & Bypass,
-): Promise<number> {
-  if (Objects.length === 0) return 0;
-  const reply = await store.deleteObjects(
-    { Bucket: bucket, Delete: { Objects, Quiet: true }, ...bypass },
-    { idempotencyKey: 'auto' },
-  );
-  const [failed] = reply.Errors ?? [];
-  if (failed === undefined) return Objects.length;
-  const code = isS3ErrorCode(failed.Code) ? failed.Code : 'InternalError';
-  throw new S3Error(code, `${failed.Key}: ${failed.Message}`);
+  targets: readonly Target[],
+  bypass: Bypass = {},
+): Promise<Refusal[]> {
+  const refusals: Refusal[] = [];
+  for (let at = 0; at < targets.length; at += DELETIONS_PER_REQUEST_MAX) {
+    const Objects = targets.slice(at, at + DELETIONS_PER_REQUEST_MAX);
+    const { Errors = [] } = await store.deleteObjects(
+      { Bucket: bucket, Delete: { Objects, Quiet: true }, ...bypass },
+      { idempotencyKey: 'auto' },
+    );
+    refusals.push(...Errors);
+  }
+  return refusals;
+}
+
+function throwFirst([refusal]: readonly Refusal[]): void {
+  if (refusal === undefined) return;
+  const code = isS3ErrorCode(refusal.Code) ? refusal.Code : 'InternalError';
+  throw new S3Error(code, `${refusal.Key}: ${refusal.Message}`);
 }

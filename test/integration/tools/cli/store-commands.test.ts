@@ -18,6 +18,7 @@ import { ACCOUNT, benchOn, type ServiceBench } from '../../../support/service-be
 let nats: TestNats;
 let fixture: BusFixture;
 let folder: string;
+let stores: ObjectBench;
 let bench: ServiceBench;
 
 beforeAll(async () => {
@@ -26,7 +27,8 @@ beforeAll(async () => {
 afterAll(async () => nats.stop());
 beforeEach(async () => {
   fixture = new BusFixture(nats.urls);
-  bench = await benchOn(new ObjectBench());
+  stores = new ObjectBench();
+  bench = await benchOn(stores);
   await fixture.node(1, { operations: operationNames.map((name) => serve(name, bench.table[name])) });
   folder = await mkdtemp(join(tmpdir(), 'commands-'));
 });
@@ -120,6 +122,44 @@ describe('the commands on the store', () => {
     expect((await run('rm', ['-r', '--versions', 'photos/old/'])).out).toContain('0 versions');
     expect((await run('rb', ['--force', 'photos'])).out).toMatch(/^photos: removed, with 5 objects\n$/);
   });
+
+  test.each([
+    ['rb', ['--force', 'locked']],
+    ['rm', ['-r', '--versions', 'locked']],
+  ])(
+    '%s uncovers no version that a lock keeps, also at the end of a page',
+    async (name, args) => {
+      const Bucket = 'locked';
+      const put = (Key) => bench.ask('PutObject', { Bucket, Key }, { body: 'text' });
+      const hide = (keys) =>
+        bench.ask('DeleteObjects', { Bucket, Delete: { Objects: keys.map((Key) => ({ Key })) } });
+      const many = (prefix, length) => Array.from({ length }, (_, n) => `${prefix}${n}`);
+      await bench.ask('CreateBucket', { Bucket, ObjectLockEnabledForBucket: true });
+      stores.metadata.heldBuckets.set(Bucket, { record: await bench.buckets.head(Bucket), revision: 1 });
+      const held = [];
+      const hold = (version, Status) =>
+        bench.ask('PutObjectLegalHold', { Bucket, ...version, LegalHold: { Status } });
+      for (const Key of ['corrected', 'withdrawn'])
+        held.push({ Key, VersionId: (await put(Key)).result.VersionId });
+      for (const version of held) await hold(version, 'ON');
+      await put('corrected');
+      await put('free');
+      await hide(['withdrawn', ...many('a', 999)]);
+      expect(await run(name, args)).toMatchObject({ code: 4, told: expect.stringContaining('corrected: ') });
+      const { Versions, DeleteMarkers } = (await bench.ask('ListObjectVersions', { Bucket })).result;
+      expect([Versions, DeleteMarkers].map((listed = []) => listed.map(({ Key }) => Key))).toEqual([
+        ['corrected', 'corrected', 'withdrawn'],
+        ['withdrawn'],
+      ]);
+
+      // The first page ends with a key that has no older version, and the second is full.
+      for (const version of held) await hold(version, 'OFF');
+      await hide(many('x', 996));
+      await hide(many('y', 1000));
+      expect((await run(name, args)).out).toContain('2000 ');
+    },
+    60_000,
+  );
 
   test('process folders recursively', async () => {
     const source = join(folder, 'in');
