@@ -4,8 +4,8 @@
 //   1. The object store checks the lock of each version in its commit, and GOVERNANCE is never bypassed.
 //   2. A call that runs out of time leaves its position, so many locked versions do not keep later calls from
 //      the unlocked ones behind them.
-//   3. A current delete marker stays while a version remains behind it. Otherwise that version would be
-//      listed again, and Spinifex would add a new marker at each attempt.
+//   3. The current version or delete marker of a key stays while an older version remains. Otherwise that
+//      version would become current again, and Spinifex would add a new marker at each attempt.
 
 import { LRUCache } from 'lru-cache';
 import type { BucketRecord } from '../../../contracts/records.ts';
@@ -41,32 +41,35 @@ export class BucketEmptier {
     this.#parts = parts;
   }
 
-  /** Repeats its pass until one removes nothing, because a pass skips the markers at the end of a page. */
+  /** Repeats its pass until one removes nothing, because a resumed pass may begin after a current version. */
   async empty(bucket: BucketRecord, attempt: Attempt): Promise<Emptied> {
     const emptied: Emptied = { removed: 0, hasLocked: false };
     for (let before = -1; emptied.removed > before;) {
       const from = this.#positions.get(bucket.id);
       before = from === undefined ? emptied.removed : -1;
-      for await (const page of versionPages(this.#parts.objects, bucket, from)) {
-        await this.#removePage(bucket, page, attempt, emptied);
+      let postponed: readonly Version[] = [];
+      for await (const { versions, next } of versionPages(this.#parts.objects, bucket, from)) {
+        const page = { versions: [...postponed, ...versions], next };
+        postponed = await this.#removePage(bucket, page, attempt, emptied);
         if (attempt.isOver()) return emptied;
-        if (page.next !== undefined) this.#positions.set(bucket.id, page.next);
+        if (next !== undefined) this.#positions.set(bucket.id, next);
       }
       this.#positions.delete(bucket.id);
     }
     return emptied;
   }
 
+  /** Resolves with the current version of the key that may continue on the next page, if it can still go. */
   async #removePage(
     bucket: BucketRecord,
     { versions, next }: VersionPage,
     { requestId, isOver }: Attempt,
     emptied: Emptied,
-  ): Promise<void> {
+  ): Promise<readonly Version[]> {
     const { objects, time } = this.#parts;
     const caller = serviceCaller(requestId);
-    /** Keys that have, or may have, older versions left. */
-    const kept = new Set([next?.keyMarker]);
+    /** Keys that have versions left. */
+    const kept = new Set<string>();
     const remove = async ({ key, record }: Version): Promise<void> => {
       if (isOver()) return;
       // The store recognizes a retried commit by its request id, so each deletion needs its own.
@@ -80,9 +83,9 @@ export class BucketEmptier {
     };
     const older = versions.filter(({ isLatest }) => !isLatest);
     await inParallel(older, remove, CONCURRENT_DELETIONS_MAX);
-    const current = versions.filter(
-      ({ key, record, isLatest }) => isLatest && !(record.deleteMarker === true && kept.has(key)),
-    );
-    await inParallel(current, remove, CONCURRENT_DELETIONS_MAX);
+    const current = versions.filter(({ key, isLatest }) => isLatest && !kept.has(key));
+    const last = current.filter(({ key }) => key !== next?.keyMarker);
+    await inParallel(last, remove, CONCURRENT_DELETIONS_MAX);
+    return current.filter(({ key }) => key === next?.keyMarker);
   }
 }

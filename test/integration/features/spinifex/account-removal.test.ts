@@ -243,6 +243,21 @@ describe('a terminating account', () => {
     expect(await versionsOf(Bucket)).not.toContain('held');
   });
 
+  test('keeps the current version above a locked one, also at the end of a page', async () => {
+    const { bucket, put, ask, terminate } = tenant();
+    const Bucket = await bucket('covered', { ObjectLockEnabledForBucket: true });
+    const Objects = Array.from({ length: 496 }, (_, n) => ({ Key: `c-${n}` }));
+    await ask('DeleteObjects', { Bucket, Delete: { Objects } });
+    for (const Key of ['b', 'd']) {
+      await put(Bucket, Key);
+      await ask('PutObjectLegalHold', { Bucket, Key, LegalHold: { Status: 'ON' } });
+      await put(Bucket, Key);
+    }
+    terminate();
+    expect(await outcomeOf(system('DeleteBucket', { Bucket }))).toBe('BucketNotEmpty');
+    expect(await versionsOf(Bucket)).toEqual(['b', 'b', 'd', 'd']);
+  }, 120_000);
+
   test('stays listed until the lock of its snapshot ends, which status names', async () => {
     const { account, bucket, ask, terminate } = tenant();
     const Buckets = [await bucket('audited')];
