@@ -155,7 +155,7 @@ groups:
         # Leaving out delete markers or existing objects is usually intended.
         expr: >-
           max by (site, reason)
-          (max_over_time(predastore_replication_excluded_versions{reason=~"no-access|sse-kms|sse-c"}[5m])) > 0
+          (max_over_time(predastore_replication_excluded_versions{reason=~"no-access|sse-kms|sse-c|replica-change"}[5m])) > 0
         for: 15m
         labels: { severity: warning }
         annotations:

@@ -227,6 +227,7 @@ function lifecycle({ metadata }: Bench): Promise<boolean> {
   const walk = new BucketWalk(
     {
       objects: {
+        replicationClaim: () => Promise.resolve(() => false),
         listVersions: async ({ bucket, ...query }) => ({
           kind: 'page',
           page: await metadata.versions.list({ bucketId: bucket.id, ...query }),

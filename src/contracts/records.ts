@@ -73,11 +73,14 @@ export type RevisedProperty = 'tags' | 'acl' | 'retention' | 'legalHold';
 export interface CopyRecord {
   /**
    * `CHANGED`: the destination has the bytes, but not the latest tags, ACL or lock. `SKIPPED`: the version
-   * was not sent, because it could have replaced newer data. `PENDING`: an attempt was interrupted, or an
+   * or a change was not sent on purpose. `PENDING`: an attempt was interrupted, or an
    * operator asked for a retry.
    */
   readonly state: 'COMPLETED' | 'FAILED' | 'CHANGED' | 'SKIPPED' | 'PENDING';
-  /** Why it is `FAILED` (an error code) or `SKIPPED` (`Superseded`, `UnknownOrigin`). */
+  /**
+   * Why it is `FAILED` (an error code) or `SKIPPED` (`Superseded`, `UnknownOrigin`, `PossibleExpiry`,
+   * `ReplicaChange`). `AclDisabled`: the copy is `COMPLETED` with a private ACL.
+   */
   readonly reason?: string;
   /** The id of the copy at a store that assigns its own ids. Empty: it has none. */
   readonly version?: string;
@@ -116,7 +119,7 @@ export interface ObjectProperties {
   readonly retention?: RetentionRecord;
   /** Absent: the version is not replicated. `REPLICA`: it came from another site. */
   readonly replication?: 'PENDING' | 'COMPLETED' | 'FAILED' | 'REPLICA';
-  /** By ARN of the destination. */
+  /** By ARN of the destination. An entry with the empty name stands for all that have none. */
   readonly copies?: Readonly<Record<string, CopyRecord>>;
   /** For replicated versions: when each property was last changed, in ISO 8601 with milliseconds. */
   readonly revised?: Readonly<Partial<Record<RevisedProperty, string>>>;

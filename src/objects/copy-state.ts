@@ -4,8 +4,9 @@
 // `copies` has one entry for each destination that was attempted, and `replication` summarizes them for
 // clients. Earlier releases left `copies` out if there was only one destination.
 
+import { compileBucketAccess } from '../auth/bucket-access.ts';
 import type { ReplicationRule } from '../contracts/bucket-settings.ts';
-import type { CopyRecord, ObjectProperties, ObjectRecord } from '../contracts/records.ts';
+import type { BucketRecord, CopyRecord, ObjectProperties, ObjectRecord } from '../contracts/records.ts';
 
 type States = Pick<ObjectRecord, 'replication' | 'copies'>;
 
@@ -17,22 +18,66 @@ const PENDING_IN_STATE: Partial<Record<CopyRecord['state'], PendingWork>> = {
   CHANGED: 'changes',
 };
 
+/** A client has changed a replica, and no rule with ReplicaModifications has sent that to the destination. */
+export const REPLICA_CHANGE = { state: 'SKIPPED', reason: 'ReplicaChange' } as const;
+/** The name of the entry that stands for the destinations without one, also for those of later rules. */
+export const OTHER_DESTINATIONS = '';
+export const ACL_DISABLED = 'AclDisabled';
+
+export function takesReplicas({ SourceSelectionCriteria: criteria }: ReplicationRule): boolean {
+  return criteria?.ReplicaModifications?.Status === 'Enabled';
+}
+
+export function hasUnsentChange({ copies }: States, { Destination }: ReplicationRule): boolean {
+  return (copies?.[Destination.Bucket] ?? copies?.[OTHER_DESTINATIONS])?.reason === REPLICA_CHANGE.reason;
+}
+
+/** Whether the version has grants to others that the ownership controls of its bucket have disabled. */
+export function hasDisabledAcl(
+  { name, account, settings }: BucketRecord,
+  { acl }: Pick<ObjectRecord, 'acl'>,
+): boolean {
+  if (acl?.grants.some(({ to }) => to !== account) !== true) return false;
+  return !compileBucketAccess(name, { ownership: settings?.ownership }).aclsEnabled;
+}
+
 /**
  * Returns what must still be sent to a destination for this version, if anything. `rules` are the rules that
  * replicate it, one for each destination.
  */
 export function pendingFor(
-  { replication, copies }: States,
+  bucket: BucketRecord,
+  record: States & Pick<ObjectRecord, 'acl'>,
   rule: ReplicationRule,
   rules: readonly ReplicationRule[],
 ): PendingWork | undefined {
+  const work = recordedWork(record, rule, rules);
+  if (work !== undefined || rule.Destination.AccessControlTranslation !== undefined) return work;
+  const copy = record.copies?.[rule.Destination.Bucket];
+  const state = record.copies === undefined && rules.length === 1 ? record.replication : copy?.state;
+  const hasAcl = state === 'COMPLETED' && copy?.reason !== ACL_DISABLED;
+  return hasAcl && hasDisabledAcl(bucket, record) ? 'changes' : undefined;
+}
+
+function recordedWork(
+  record: States,
+  rule: ReplicationRule,
+  rules: readonly ReplicationRule[],
+): PendingWork | undefined {
+  const { replication, copies } = record;
   const copy = copies?.[rule.Destination.Bucket];
-  if (copy !== undefined) return PENDING_IN_STATE[copy.state];
+  const changes = unsentChanges(record, rule);
+  if (copy !== undefined) return PENDING_IN_STATE[copy.state] ?? changes;
   if (replication === 'PENDING') return 'bytes';
   // A record of an earlier release does not name its only destination.
   const isSettled = replication === 'COMPLETED' || replication === 'FAILED';
   if (isSettled && copies === undefined && rules.length === 1) return undefined;
-  return rule.ExistingObjectReplication?.Status === 'Enabled' ? 'bytes' : undefined;
+  return rule.ExistingObjectReplication?.Status === 'Enabled' ? 'bytes' : changes;
+}
+
+/** A rule that gets ReplicaModifications later also sends the changes from before. */
+function unsentChanges(record: States, rule: ReplicationRule): 'changes' | undefined {
+  return takesReplicas(rule) && hasUnsentChange(record, rule) ? 'changes' : undefined;
 }
 
 /** The properties of a version after an attempt at the destination of `rule` ended with `copy`. */
@@ -43,7 +88,7 @@ export function withCopy(
   rules: readonly ReplicationRule[],
 ): ObjectProperties {
   const next = { ...properties, copies: { ...properties.copies, [to]: copy } };
-  if (next.replication === 'REPLICA' || rules.some((rule) => pendingFor(next, rule, rules))) return next;
+  if (next.replication === 'REPLICA' || rules.some((rule) => recordedWork(next, rule, rules))) return next;
   const states = rules.map(({ Destination }) => next.copies[Destination.Bucket]?.state);
   const isMissing = states.includes('FAILED') || states.includes('SKIPPED');
   return { ...next, replication: isMissing ? 'FAILED' : 'COMPLETED' };

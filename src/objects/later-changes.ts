@@ -1,11 +1,12 @@
 // Replicates changes of the tags, ACL and lock of a version that is stored at several sites.
 //
 //   1. Each property has the time of its last change, and the latest change wins. Every site breaks a tie in
-//      the same way.
-//   2. A client's change is sent to every destination that has the version. A change from another site is
-//      not forwarded, because it would circulate forever.
+//      the same way. A COMPLIANCE retention also wins against a later, weaker one, because its site cannot
+//      undo it.
+//   2. A client's change is sent to every destination that has the version. That of a replica is only recorded
+//      unless the rule has ReplicaModifications.
+//   3. A change from another site is forwarded only if it has changed a value here, so it cannot circulate.
 
-import type { ReplicationRule } from '../contracts/bucket-settings.ts';
 import type {
   BucketRecord,
   CopyRecord,
@@ -13,7 +14,9 @@ import type {
   ObjectRecord,
   RevisedProperty,
 } from '../contracts/records.ts';
+import { OTHER_DESTINATIONS, REPLICA_CHANGE, takesReplicas } from './copy-state.ts';
 import { ruleMatches } from './expiry.ts';
+import { coversRetention } from './object-lock.ts';
 import { propertiesOf } from './object-properties.ts';
 import { replicationRules } from './replication-rules.ts';
 import { isFutureStamp, STAMP_AHEAD_MS_MAX } from '../base/core/time-stamps.ts';
@@ -26,21 +29,27 @@ export interface LaterChange {
   readonly record: ObjectRecord;
   /** The record after the change. */
   readonly next: ObjectRecord;
+  /** The property that was set. A client that confirms a value overrules an earlier change elsewhere. */
+  readonly property?: RevisedProperty | undefined;
   readonly nowMs: number;
   /** When another site made the change. Undefined if a client makes it at this site. */
   readonly changedAt: string | undefined;
 }
 
 export function afterChange(change: LaterChange): ObjectProperties {
-  const { bucket, record, next } = change;
-  const names = REVISED.filter((name) => textOf(record, name) !== textOf(next, name));
+  const { bucket, record, next, property } = change;
+  const names = REVISED.filter((name) => name === property || differs(record, next, name));
   const properties = propertiesOf(next);
   // A version that is older than its rule has no state until its first transfer has ended.
   const mayBeReplicated = (record.replication ?? record.copies ?? bucket.settings?.replication) !== undefined;
   if (!mayBeReplicated || names.length === 0) return properties;
-  return change.changedAt === undefined
-    ? localChange(change, properties, names)
-    : latestOf(change, properties, names, change.changedAt);
+  if (change.changedAt === undefined) return localChange(change, properties, names);
+  const latest = latestOf(change, properties, names, change.changedAt);
+  if (!names.some((name) => differs(record, latest, name))) return latest;
+  if (record.replication !== 'REPLICA') return { ...latest, ...statesOfOriginal(change) };
+  return record.copies === undefined
+    ? latest
+    : { ...latest, copies: withChanged(record, Object.keys(record.copies)) };
 }
 
 /**
@@ -68,9 +77,18 @@ function localChange(
   const revised = { ...record.revised };
   for (const name of names) revised[name] = timeAfter(revised[name], nowMs);
   if (record.replication !== 'REPLICA') return { ...properties, revised, ...statesOfOriginal(change) };
-  const arns = destinationsOfReplica(change);
   // The timestamp is needed even without a destination, because the source may send an older change again.
-  return { ...properties, revised, ...(arns.length > 0 && { copies: withChanged(record, arns) }) };
+  return { ...properties, revised, copies: copiesOfChangedReplica(change) };
+}
+
+function copiesOfChangedReplica(change: LaterChange): Record<string, CopyRecord> {
+  const arns = destinationsOfReplica(change);
+  const copies = withChanged(change.record, arns);
+  for (const [arn, copy] of Object.entries(copies)) {
+    const hasIt = copy.state === 'COMPLETED' || copy.state === 'CHANGED';
+    if (hasIt && !arns.includes(arn)) copies[arn] = { ...copy, ...REPLICA_CHANGE };
+  }
+  return { ...copies, [OTHER_DESTINATIONS]: REPLICA_CHANGE };
 }
 
 /** Delivered copies are marked even if no rule applies now, because one may be enabled again. */
@@ -113,12 +131,8 @@ function withChanged(record: ObjectRecord, arns: readonly string[]): Record<stri
   return copies;
 }
 
-export function takesReplicas({ SourceSelectionCriteria: criteria }: ReplicationRule): boolean {
-  return criteria?.ReplicaModifications?.Status === 'Enabled';
-}
-
 function latestOf(
-  { record }: LaterChange,
+  { record, nowMs }: LaterChange,
   properties: ObjectProperties,
   names: readonly RevisedProperty[],
   changedAt: string,
@@ -129,10 +143,20 @@ function latestOf(
     const known = revised[name] ?? '';
     const isLater = changedAt === known ? textOf(properties, name) > textOf(record, name) : changedAt > known;
     if (isLater) revised[name] = changedAt;
-    else kept[name] = record[name];
+    else if (name !== 'retention' || !isBinding(properties, record, nowMs)) kept[name] = record[name];
   }
   // Removes the properties that are undefined.
   return propertiesOf({ ...properties, ...kept, revised } as ObjectProperties);
+}
+
+/** Whether the other site can never accept the retention that is stored here in place of its own. */
+function isBinding(sent: ObjectProperties, stored: ObjectProperties, nowMs: number): boolean {
+  const isInForce = sent.retention?.mode === 'COMPLIANCE' && Date.parse(sent.retention.until) > nowMs;
+  return isInForce && coversRetention(sent, stored.retention);
+}
+
+function differs(one: ObjectProperties, other: ObjectProperties, name: RevisedProperty): boolean {
+  return textOf(one, name) !== textOf(other, name);
 }
 
 function textOf(properties: ObjectProperties, name: RevisedProperty): string {

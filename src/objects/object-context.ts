@@ -13,6 +13,7 @@ import type { PlacementRing } from '../storage/placement/pool.ts';
 import type { PlacementRules } from '../storage/placement/wanted-layout.ts';
 import type { WriteRoom } from '../storage/placement/write-room.ts';
 import type { BodyTurns } from './body-turns.ts';
+import type { ReplicationClaims } from './removal.ts';
 import type { DamageReports } from './repair/damage-reports.ts';
 import type { OverflowReports } from './write/overflow-reports.ts';
 import type { TrustedTime } from '../base/platform/trusted-time.ts';
@@ -26,6 +27,7 @@ export interface ObjectContext extends BlobContext {
   readonly turns: KeyLocks;
   readonly bodyTurns: BodyTurns;
   readonly kmsSecrets: KmsSecrets;
+  readonly replicationClaims: ReplicationClaims;
 }
 
 export interface BlobContext extends Pick<Runtime, 'clock' | 'logger' | 'random'> {

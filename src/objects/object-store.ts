@@ -6,12 +6,13 @@
 
 import type { BodyAdmission } from '../base/core/body-admission.ts';
 import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../base/core/body.ts';
-import type { BucketRecord, ObjectProperties, ObjectRecord } from '../contracts/records.ts';
+import type { BucketRecord, ObjectProperties, ObjectRecord, RevisedProperty } from '../contracts/records.ts';
 import type { ListedFields } from '../metadata/view/listed-fields.ts';
 import type { ListPage, ListQuery } from '../metadata/view/listing.ts';
 import type { ListedVersion, VersionPage, VersionQuery } from '../metadata/view/version-listing.ts';
 import type { Requested } from './commit/commit-note.ts';
 import type { CustomerKey, KeyRefusal, DecryptionKeys } from './customer-key.ts';
+import type { ReplicationClaim } from './removal.ts';
 import type { Versioned, WriteWatch } from '../metadata/records/commits.ts';
 import type { EventNote } from '../metadata/records/event-note.ts';
 
@@ -180,8 +181,8 @@ export interface BulkOperation {
 }
 
 /**
- * The record that a lifecycle rule expired. If it has changed since, the outcome is `conflict` and nothing is
- * removed.
+ * The record that a lifecycle rule expired. If it has changed since, or waits for replication, the outcome is
+ * `conflict` and nothing is removed.
  */
 export interface Expiry {
   readonly revision: number;
@@ -213,6 +214,8 @@ export interface ReviseRequest extends VersionLocator {
    * after a conflict, so it may depend only on its arguments and the time.
    */
   readonly change: (properties: ObjectProperties, version: ObjectRecord) => ObjectProperties | undefined;
+  /** The property that the request sets. It counts as changed even if it keeps its value. */
+  readonly property?: RevisedProperty;
   /** When another site made the change, in ISO 8601 with milliseconds. */
   readonly changedAt?: string;
   /** For replication: `versionId` may also name a delete marker, or a null version by its internal id. */
@@ -257,6 +260,8 @@ export interface ObjectStore {
   revise(request: ReviseRequest): Promise<ReviseOutcome>;
   /** Changes only the storage class of a version. Resolves with whether it did. */
   transition(request: TransitionRequest): Promise<boolean>;
+  /** Tells which versions of a bucket lifecycle rules must leave alone, because another site needs them. */
+  replicationClaim(bucket: BucketRecord): Promise<ReplicationClaim>;
   list(request: ListRequest): Promise<ListOutcome>;
   listVersions(request: ListRequest<VersionQuery>): Promise<ListOutcome<VersionPage>>;
   /** The same page with only the fields that S3 listings show. */

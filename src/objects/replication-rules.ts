@@ -1,22 +1,25 @@
 // Selects the replication rules that apply to a version.
 //
 // If several rules name the same destination, the one with the highest priority applies. A replica is never
-// marked `PENDING`: only a rule with ExistingObjectReplication forwards it (copy-state.ts).
+// marked `PENDING`: only a rule with ExistingObjectReplication forwards it (copy-state.ts). No rule applies to
+// a delete marker that the store itself wrote (removal.ts).
 
 import type { ReplicationRule } from '../contracts/bucket-settings.ts';
 import type { BucketRecord, ObjectRecord } from '../contracts/records.ts';
 import { ruleMatches } from './expiry.ts';
+import { isLocalMarker } from './removal.ts';
 
-type Version = Pick<ObjectRecord, 'size' | 'tags' | 'kms' | 'deleteMarker'>;
+type Version = Omit<ObjectRecord, 'blobs' | 'parts'>;
 
 /** The rules that replicate a version, one for each destination. */
 export function replicationRules(
-  { settings }: BucketRecord,
+  bucket: BucketRecord,
   key: string,
   version: Version,
 ): readonly ReplicationRule[] {
+  if (isLocalMarker(bucket, key, version)) return [];
   const chosen = new Map<string, ReplicationRule>();
-  for (const rule of settings?.replication?.Rules ?? []) {
+  for (const rule of bucket.settings?.replication?.Rules ?? []) {
     if (!appliesTo(rule, key, version)) continue;
     const { Bucket: to } = rule.Destination;
     const other = chosen.get(to);

@@ -26,6 +26,7 @@ export function createObjectStore(context: ReadContext): ObjectStore {
     remove: (request) => deletions.run(request, () => removeObject(context, request)),
     revise: (request) => reviseObject(context, request),
     transition: (request) => transitionObject(context, request),
+    replicationClaim: (bucket) => context.replicationClaims.on(bucket),
     list: (request) =>
       isSnapshotBucket(request.bucket)
         ? listSnapshot(context, request.bucket, request)

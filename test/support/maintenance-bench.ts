@@ -7,6 +7,7 @@ import type { MaintenanceContext } from '../../src/objects/maintenance/maintenan
 import { MaintenanceState } from '../../src/objects/maintenance/maintenance-state.ts';
 import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
 import { BodyTurns } from '../../src/objects/body-turns.ts';
+import { ReplicationClaims } from '../../src/objects/removal.ts';
 import { systemClock, type Clock } from '../../src/base/platform/clock.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { noMetrics } from '../../src/base/platform/metrics.ts';
@@ -43,6 +44,7 @@ export async function maintenanceContext(parts: BenchParts): Promise<Maintenance
       rules: rulesWith({ k: 2, m: 1 }),
       ring,
       bodyTurns: new BodyTurns(clock),
+      replicationClaims: new ReplicationClaims(),
       time: timeOf(clock),
       erasureCode: createErasureCode,
       shards: new MemoryShards(3),

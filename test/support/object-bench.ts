@@ -1,6 +1,7 @@
 // The objects room on memory peers: real object and multipart stores over MemoryMetadata and MemoryShards.
 
 import { BodyTurns } from '../../src/objects/body-turns.ts';
+import { ReplicationClaims } from '../../src/objects/removal.ts';
 import { KeyLocks } from '../../src/base/platform/key-locks.ts';
 import type { BucketRecord, ObjectRecord } from '../../src/contracts/records.ts';
 import { bodyOf, collect, type IncomingBody } from '../../src/base/core/body.ts';
@@ -39,6 +40,7 @@ export class ObjectBench {
       rules: rulesWith({ k: 2, m: 1 }),
       ring,
       turns: new KeyLocks(),
+      replicationClaims: new ReplicationClaims(),
       bodyTurns: new BodyTurns(clock),
       time: timeOf(clock),
       erasureCode: createErasureCode,

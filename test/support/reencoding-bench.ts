@@ -6,6 +6,7 @@ import { bodyOf, collect } from '../../src/base/core/body.ts';
 import { nodeId } from '../../src/base/core/ids.ts';
 import { shardKeyText } from '../../src/base/core/shard-key.ts';
 import { BodyTurns } from '../../src/objects/body-turns.ts';
+import { ReplicationClaims } from '../../src/objects/removal.ts';
 import { KeyLocks } from '../../src/base/platform/key-locks.ts';
 import { createMultipartStore } from '../../src/objects/multipart/stored-uploads.ts';
 import { createObjectStore } from '../../src/objects/stored-objects.ts';
@@ -76,6 +77,7 @@ export class ReencodingBench {
       turns: new KeyLocks(),
       kmsSecrets: { secretOf: (use) => this.kmsSecrets.secretOf(use) },
       bodyTurns: new BodyTurns(systemClock),
+      replicationClaims: new ReplicationClaims(),
       time: timeOf(systemClock),
       erasureCode: createErasureCode,
       shards: this.shards,

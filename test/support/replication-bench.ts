@@ -7,7 +7,6 @@ import { objectSubject } from '../../src/metadata/subjects.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { createMetrics } from '../../src/base/platform/prometheus.ts';
 import { Controls } from '../../src/features/replication/controls.ts';
-import { Destinations } from '../../src/features/replication/destination.ts';
 import { OpenUploads } from '../../src/features/replication/open-uploads.ts';
 import { Replicator } from '../../src/features/replication/replicator.ts';
 import { BandwidthLimit } from '../../src/features/replication/bandwidth-limit.ts';
@@ -136,7 +135,6 @@ export class ReplicationBench {
         };
         const rest = {
           metadata,
-          destinations: new Destinations(clock),
           onResult: report.count.bind(report, 'far'),
         };
         return new SiteReplicator({ ...common, ...access, ...transfers, ...rest }, signal);
@@ -199,7 +197,7 @@ export class ReplicationBench {
       refresh: async () => (sites = sites[0]?.config === this.site ? sites : [{ config: this.site, bucket }]),
       route: ({ name }) =>
         this.forbidden.has(name)
-          ? { kind: 'refused', siteName: 'far', reason: 'not for this account' }
+          ? { kind: 'refused', cause: 'site-access', siteName: 'far', reason: 'not for this account' }
           : { kind: 'allowed', siteName: 'far', bucket: name },
     };
   }

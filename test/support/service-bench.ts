@@ -175,7 +175,7 @@ const UNRESTRICTED = {
 const WITHOUT_NODE = {
   changeFeed: absent('ServiceUnavailable', { positionOf: () => undefined }),
   writeTokens: absent('NotImplemented'),
-  sessions: absent('InvalidToken'),
+  sessions: absent('InvalidToken', { metadataEpoch: '' }),
   sts: { missingSupport: () => undefined, audit: { issued: () => undefined, refused: () => undefined } },
   usage: absent('ServiceUnavailable', { catchUp: async () => undefined, buckets: () => [] }),
   snapshots: absent('ServiceUnavailable', {

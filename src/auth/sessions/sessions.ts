@@ -99,6 +99,11 @@ export class Sessions {
     this.#options = options;
   }
 
+  /** Changes with every restore that may have lost changes. Empty before the first one. */
+  get metadataEpoch(): string {
+    return this.#options.tables.revokedSessions.epoch();
+  }
+
   /**
    * Creates a session, and stores nothing. The caller has checked the trust policy, the duration and the
    * session policy. Throws `PackedPolicyTooLarge`, or `AccessDenied` for a key that is not the cluster's own.

@@ -124,6 +124,11 @@ export function versionIdTimeMs(id: string): number {
   return Number(versionIdBytes(id).readBigUInt64BE() >> VERSION_COUNTER_BITS);
 }
 
+/** False only for an id that was composed without random bytes. */
+export function hasRandomPart(id: string): boolean {
+  return versionIdBytes(id).some((byte, index) => index >= VERSION_STAMP_BYTES && byte !== 0);
+}
+
 /** The sort key of a version. A version without an id sorts before all others. */
 export function versionIdBytes(id: string | undefined): Buffer {
   return id === undefined ? Buffer.alloc(VERSION_ID_BYTES) : Buffer.from(id, 'base64url');

@@ -12,7 +12,7 @@ export type Webhooks = ReplyOf<'AdminListWebhooks'>['webhooks'];
 const BACKLOG_AGE_MAX_MS = DAY_MS / 4;
 const SCRUB_AGE_MAX_MS = 60 * DAY_MS;
 /** Leaving out delete markers or existing objects is usually intended. */
-const UNINTENDED_EXCLUSIONS = ['no-access', 'sse-kms', 'sse-c'];
+const UNINTENDED_EXCLUSIONS = ['no-access', 'sse-kms', 'sse-c', 'replica-change'];
 
 const finding = declareFindings({
   'task-failed': {
@@ -57,6 +57,12 @@ const finding = declareFindings({
     meaning: 'Some versions cannot be replicated.',
     remedy: '"predastore replication list --state excluded" names them, each with its remedy.',
   },
+  'expiry-awaits-replication': {
+    severity: 'warning',
+    meaning: 'Lifecycle rules keep expired versions that another site may lack, so these still take space.',
+    remedy:
+      'Let replication catch up, or remove its rule or site to give those versions up. They go within an hour, or with "predastore tasks start lifecycle".',
+  },
   'webhook-behind': {
     severity: 'warning',
     meaning: 'A webhook has an event that is six hours old, or fails and drops events.',
@@ -97,10 +103,16 @@ export function taskFindingsOf({ id, status, work }: NodeObservation, nowMs: num
     ...tasks.map(({ name, state }) => state === 'failed' && own('task-failed', `has stopped "${name}".`)),
     isFailing && own('repair-failing', `could not rebuild ${counted(repair.sweep_failed, 'shard')}.`),
     copies.held !== '' && own('backup-failing', `cannot back up its metadata: ${copies.held}`),
+    keptFindingOf(id, work.lifecycle?.unreplicated),
     scrub.damaged > 0 && own('shards-damaged', `found ${counted(scrub.damaged, 'damaged shard')}.`),
     isOlder(scrub.completed, SCRUB_AGE_MAX_MS, nowMs) &&
       own('scrub-late', `completed its last scrub on ${scrub.completed.slice(0, 10)}.`),
   );
+}
+
+function keptFindingOf(id: NodeObservation['id'], versions = 0): Detection | false {
+  const text = `Node ${id} has kept ${counted(versions, 'expired version')} for replication.`;
+  return versions > 0 && finding('expiry-awaits-replication', [id], text);
 }
 
 /** Re-encoding also waits for repair, so it needs a person only once the cluster has caught up. */

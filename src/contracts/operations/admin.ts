@@ -29,8 +29,12 @@ const lifecycle = object(
     uploads: counter('Uploads aborted.'),
     transitioned: counter('Versions that were given another storage class.').optional(),
     passed_over: counter(
-      'Due items skipped because they changed or were locked. The next pass evaluates them again.',
+      'Due items skipped because they changed, were locked or waited for replication. The next pass evaluates them again.',
     ),
+    unreplicated: integer(
+      Number.MAX_SAFE_INTEGER,
+      'Expired versions that the last pass of this node has kept because they wait for replication.',
+    ).optional(),
     holder: text(64, 'Last node known to run a pass; empty if none.'),
     held: text(1024, 'Why expiry is paused, else empty.'),
     completed: text(

@@ -11,7 +11,7 @@ const STATES = ['pending', 'failed', 'excluded'] as const;
 const counts = {
   waiting_keys: integer(
     COUNT,
-    'Keys with pending versions. The total is at least 1 unless the counts are `exact` and no verification runs.',
+    'Keys with pending versions. It is at least 1 for a site that has not just confirmed its buckets. The total is also at least 1 unless the counts are `exact` and no verification runs.',
   ),
   waiting_bytes: integer(COUNT, 'Bytes of the pending versions.'),
   oldest: text(

@@ -6,7 +6,7 @@ import type { SnapshotBucket } from '../../contracts/snapshots.ts';
 import { sourceIn } from '../../objects/buckets/snapshot-buckets.ts';
 import { calendarOf, rulesOf } from '../../objects/expiry.ts';
 import { BucketWalk, type WalkParts } from '../../objects/maintenance/lifecycle-bucket.ts';
-import { lockVerdict } from '../../objects/object-lock.ts';
+import { removalVerdict } from '../../objects/removal.ts';
 import { versionName } from '../../objects/object-store.ts';
 import { NameList } from '../../objects/recovery/name-list.ts';
 import type { FeatureContext } from '../feature.ts';
@@ -62,7 +62,7 @@ async function expiredIn(parts: Parts, bucket: BucketRecord): Promise<NameList> 
   return expired;
 }
 
-/** It leaves out locked versions, and delete markers, which have no data. */
+/** It leaves out locked versions, and delete markers, which have no data. The scan leaves out claimed ones. */
 function notingStore({ objects, time }: Parts, expired: NameList): WalkParts['objects'] {
   // The scan finishes the removals of a page before it lists the next one.
   const removable = new Set<string>();
@@ -73,11 +73,15 @@ function notingStore({ objects, time }: Parts, expired: NameList): WalkParts['ob
       for (const entry of outcome.kind === 'no-such-bucket' ? [] : outcome.page.entries) {
         if (entry.kind !== 'version') continue;
         const { key, record } = entry.version;
-        if (record.deleteMarker !== true && lockVerdict(record, time) === 'free')
+        if (
+          record.deleteMarker !== true &&
+          removalVerdict(record, { cause: 'expiry', isClaimed: false }, time) === 'free'
+        )
           removable.add(`${versionName(record)} ${key}`);
       }
       return outcome;
     },
+    replicationClaim: (bucket) => objects.replicationClaim(bucket),
     remove: ({ key, versionId }) => {
       if (versionId === undefined) expired.add(JSON.stringify(key));
       else if (removable.has(`${versionId} ${key}`))

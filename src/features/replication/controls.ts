@@ -109,9 +109,17 @@ export class Controls {
       );
   }
 
-  /** Requests a verification of `scope`, or of everything if too many requests are unfinished. */
+  /** Requests a verification of `scope`. If too many are unfinished, it covers its whole site, or everything. */
   async verify(scope: Scope): Promise<void> {
-    if (!(await this.#addScope(scope))) await this.request({ action: 'verify' });
+    const { site } = scope;
+    if ((await this.#addScope(scope)) || (site !== undefined && (await this.#addScope({ site })))) return;
+    await this.request({ action: 'verify' });
+  }
+
+  /** As of the checkpoint that the leader wrote last. */
+  async unfinishedVerifications(): Promise<readonly Verification[]> {
+    const { sequence: done } = await this.#lease.position();
+    return (await this.read()).verifications.filter(({ request }) => request > done);
   }
 
   /**
@@ -132,7 +140,7 @@ export class Controls {
   async #addScope(scope: Scope): Promise<boolean> {
     const { sequence: done } = await this.#lease.position();
     return this.#change(SCOPES_KEY, (kept) => {
-      const others = verificationsIn(kept).filter((it) => it.request > done && !isSameScope(it, scope));
+      const others = verificationsIn(kept).filter((it) => it.request > done && !isPartOf(it, scope));
       if (others.length >= SCOPES_MAX) return undefined;
       return Buffer.from(JSON.stringify({ v: 1, scopes: [...others, scope] }));
     });
@@ -191,6 +199,12 @@ function verificationsIn(stored: Stored): readonly Verification[] {
   return v === 1 ? scopes.map((scope) => ({ request: stored.revision, ...scope })) : [];
 }
 
-function isSameScope(one: Scope, other: Scope): boolean {
-  return one.site === other.site && one.bucket === other.bucket && one.refill === other.refill;
+function isPartOf(part: Scope, whole: Scope): boolean {
+  return (
+    part.site === whole.site && part.bucket === (whole.bucket ?? part.bucket) && part.refill === whole.refill
+  );
+}
+
+export function covers(scope: Scope, site: string, bucket: string): boolean {
+  return (scope.site ?? site) === site && (scope.bucket ?? bucket) === bucket;
 }

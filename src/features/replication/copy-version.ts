@@ -6,24 +6,45 @@
 //   2. A store that orders versions by arrival gets no version after a newer one of the same key.
 //   3. A replica is not sent to a bucket that it came from, unless an operator asks for a refill.
 //   4. Nothing is sent to a Predastore bucket without versioning, where it would replace a client's object.
-//   5. Verification of a completed copy never weakens its protection.
+//   5. Verification of a completed copy never weakens its lock, and never undoes a later change there.
+//   6. A delete marker that a lifecycle rule may have written is not sent (objects/removal.ts).
 
-import type { CopyRecord, RevisedProperty } from '../../contracts/records.ts';
+import type { CopyRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { NULL_VERSION } from '../../base/core/ids.ts';
 import { versionName } from '../../metadata/subjects.ts';
-import { withCopy } from '../../objects/copy-state.ts';
-import { takesReplicas } from '../../objects/later-changes.ts';
+import {
+  ACL_DISABLED,
+  hasDisabledAcl,
+  hasUnsentChange,
+  REPLICA_CHANGE,
+  takesReplicas,
+  withCopy,
+} from '../../objects/copy-state.ts';
 import type { ReviseOutcome, ReviseRequest } from '../../objects/object-store.ts';
+import { markerCause } from '../../objects/removal.ts';
 import { replicationRules } from '../../objects/replication-rules.ts';
 import { ownerHeadersOf, digestsOf, headersOf, replicaHeadersOf, versionHeadersOf } from './copy-headers.ts';
 import { cameFrom, NOT_VERSIONED } from './destination.ts';
-import { hasCopy, wouldHideNullVersion, WORTH_ASKING_BYTES } from './find-copy.ts';
+import { hasCopy, isOvertaken, wouldHideNullVersion, WORTH_ASKING_BYTES } from './find-copy.ts';
 import { travelsInParts } from './part-plan.ts';
 import type { SiteAnswer, SiteDone, SiteRefusal } from './remote-site.ts';
+import {
+  hasExpired,
+  outdatedProperties,
+  propertiesToSend,
+  unsentProperties,
+  type OutdatedProperties,
+} from './outdated-properties.ts';
 import { sendChanges } from './send-changes.ts';
 import { sendParts } from './send-parts.ts';
-import { copyAt, type AddressedVersion, type CopyParts, type VersionToCopy } from './version-to-copy.ts';
+import {
+  copyAt,
+  isRecordedAsComplete,
+  type AddressedVersion,
+  type CopyParts,
+  type VersionToCopy,
+} from './version-to-copy.ts';
 
 const REASON_LENGTH_MAX = 64;
 const SKIPPED = { kind: 'skipped' } as const;
@@ -31,6 +52,7 @@ const NEEDS_UPGRADE: SiteRefusal = { kind: 'refused', status: 409, reason: 'Dest
 /** The empty name keeps nodes of earlier releases from sending the version when they verify copies. */
 const SUPERSEDED: CopyRecord = { state: 'SKIPPED', reason: 'Superseded', version: '' };
 const UNKNOWN_ORIGIN: CopyRecord = { state: 'SKIPPED', reason: 'UnknownOrigin' };
+const POSSIBLE_EXPIRY: CopyRecord = { state: 'SKIPPED', reason: 'PossibleExpiry' };
 
 /** `skipped`: nothing had to be sent, or nothing may be. */
 export type CopyEnding =
@@ -50,48 +72,59 @@ export async function copyVersion(
   if (version === undefined) return SKIPPED;
   // The version was read from the view, so its hold exists. The bucket's settings may be older than that.
   await parts.holds?.wait({ bucket: version.bucket.name, keys: [version.key] });
-  const { record, destination, arns, newerCopies } = version;
+  const { bucket, key, record, destination } = version;
   const isForwarded = record.replication === 'REPLICA' && version.isRefill !== true;
   const isOrigin = isForwarded ? cameFrom(record, destination) : 'no';
   if (isOrigin === 'yes' || (await hasCopy(parts, version)))
     return updateCopy(parts, version, isOrigin !== 'no');
+  if (markerCause(bucket, key, record) !== 'client') return skip(parts, version, POSSIBLE_EXPIRY);
   if (destination.refusal !== undefined) return fail(parts, version, destination.refusal);
   if (isOrigin === 'unknown') return skip(parts, version, UNKNOWN_ORIGIN);
-  if (destination.store === 'other' && arns.some((arn) => newerCopies.has(arn)))
-    return skip(parts, version, SUPERSEDED);
+  if (await isOvertaken(parts, version)) return skip(parts, version, SUPERSEDED);
   if (await wouldHideNullVersion(version)) return fail(parts, version, NEEDS_UPGRADE);
   return createCopy(parts, version, signal);
 }
 
 /** Resolves with undefined if the version no longer exists. */
 async function addressed(parts: CopyParts, version: VersionToCopy): Promise<AddressedVersion | undefined> {
-  const { bucket, rule, to } = version;
+  const { rule, to } = version;
   const { Bucket: arn } = rule.Destination;
   const remote = parts.site.bucket(to, ownerHeadersOf(rule));
   const isReplica = version.record.replication === 'REPLICA';
-  const destination = await parts.destinations.describe(`${bucket.id} ${arn}`, remote, isReplica);
-  const versionId = version.record.versionId ?? (await assignId(parts, version));
-  if (versionId === undefined) return undefined;
+  const destination = await parts.destinations.describe(version, isReplica ? 'recent' : 'cached');
+  const record = version.record.versionId === undefined ? await assignId(parts, version) : version.record;
+  if (record?.versionId === undefined) return undefined;
   // An operator who adds a second site has to add the site's name to the ARNs of existing rules.
   const aliases = parts.isDefault
     ? [`arn:aws:s3:::${to}`, `arn:aws:s3:${parts.site.config.name}::${to}`]
     : [];
   const arns = [arn, ...aliases];
-  const stored = copyAt(version.record, arns);
-  const copy = stored?.state === 'SKIPPED' ? undefined : stored;
+  const stored = copyAt(record, arns);
+  const copy = stored?.state === 'SKIPPED' && stored.reason !== REPLICA_CHANGE.reason ? undefined : stored;
   const isRefill = isReplica && (version.isRefill === true || copy?.refill !== undefined);
-  return { ...version, record: { ...version.record, versionId }, remote, destination, arns, copy, isRefill };
+  return {
+    ...version,
+    record: { ...record, versionId: record.versionId },
+    remote,
+    destination,
+    arns,
+    copy,
+    isRefill,
+  };
 }
 
 /** Gives an object from before versioning its internal id. */
-async function assignId(parts: CopyParts, version: VersionToCopy): Promise<string | undefined> {
+async function assignId(
+  parts: CopyParts,
+  version: VersionToCopy,
+): Promise<VersionToCopy['record'] | undefined> {
   const outcome = await revise(parts, version, {
     versionId: NULL_VERSION,
     assignsId: true,
     change: (same) => same,
   });
   const isSame = outcome.kind === 'revised' && outcome.record.modified === version.record.modified;
-  return isSame ? outcome.record.versionId : undefined;
+  return isSame ? outcome.record : undefined;
 }
 
 async function createCopy(
@@ -109,9 +142,9 @@ async function createCopy(
   const changes = unsentProperties(record);
   // If a request below throws, the next attempt must find the copy and know that it is incomplete.
   if (changes.length > 0) await recordCopy(parts, version, { ...name, state: 'PENDING' });
-  const refusal = await sendProperties(parts, version, name, { names: changes, mayShorten: true });
+  const refusal = await sendProperties(parts, version, name, { names: changes, isVerification: false });
   if (refusal !== undefined) return fail(parts, version, refusal, name);
-  await recordCopy(parts, version, { ...name, state: 'COMPLETED' });
+  await recordCopy(parts, version, completed(version, name));
   return { kind: 'copied', bytes: record.size };
 }
 
@@ -121,78 +154,37 @@ async function updateCopy(
   version: AddressedVersion,
   mayBeOrigin: boolean,
 ): Promise<CopyEnding> {
-  const { record, pendingWork, copy, isRefill } = version;
+  const { record, rule, pendingWork, copy, isRefill } = version;
   const name = nameOf(copy);
-  const names = outdatedProperties(parts, version, mayBeOrigin);
-  const mayShorten = !isRecordedAsComplete(version);
-  const refusal = await sendProperties(parts, version, name, { names, mayShorten });
+  if (hasUnsentChange(record, rule) && !takesReplicas(rule) && isRefill !== true)
+    return skip(parts, version, { ...name, ...REPLICA_CHANGE });
+  const refusal = await sendProperties(parts, version, name, outdatedProperties(parts, version, mayBeOrigin));
   const isDeletedThere = record.replication === 'REPLICA' && isRefill !== true && refusal?.status === 404;
   if (refusal !== undefined && !isDeletedThere) return fail(parts, version, refusal);
-  if (!isRecordedAsComplete(version)) await recordCopy(parts, version, { ...name, state: 'COMPLETED' });
+  if (!isRecordedAsComplete(version)) await recordCopy(parts, version, completed(version, name));
   return pendingWork === 'changes' ? { kind: 'copied', bytes: 0 } : SKIPPED;
 }
 
-function isRecordedAsComplete({ record, pendingWork, copy }: AddressedVersion): boolean {
-  return pendingWork === undefined && (copy?.state ?? record.replication) === 'COMPLETED';
-}
-
-function outdatedProperties(
-  parts: CopyParts,
-  version: AddressedVersion,
-  mayBeOrigin: boolean,
-): readonly RevisedProperty[] {
-  const { record, pendingWork, copy, isCurrent } = version;
-  // A store without versions no longer has a noncurrent version.
-  if (copy?.version === '' && !isCurrent) return [];
-  if (pendingWork === 'changes') return revisedProperties(record);
-  if (isRecordedAsComplete(version)) return verifiedProperties(parts, version);
-  if (!mayBeOrigin) return unsentProperties(record);
-  return copy?.state === 'FAILED' || copy?.state === 'PENDING' ? revisedProperties(record) : [];
-}
-
-/**
- * A destination that was restored from a backup may lack later changes. It cannot always recognize an
- * outdated one, because earlier releases stored no timestamp for a client's change to a replica. So only a
- * legal hold and a retention that are in force are sent again.
- */
-function verifiedProperties(parts: CopyParts, version: AddressedVersion): readonly RevisedProperty[] {
-  const { record, destination, rule, isRefill } = version;
-  const sendsChanges = record.replication !== 'REPLICA' || isRefill === true || takesReplicas(rule);
-  if (!sendsChanges || destination.store !== 'predastore') return [];
-  const inForce: RevisedProperty[] = [];
-  if (record.legalHold === 'ON') inForce.push('legalHold');
-  if (record.retention !== undefined && !hasExpired(parts, record)) inForce.push('retention');
-  return inForce.filter((name) => record.revised?.[name] !== undefined);
-}
-
-function revisedProperties({ revised = {} }: VersionToCopy['record']): readonly RevisedProperty[] {
-  return Object.keys(revised) as RevisedProperty[];
-}
-
-/** An ACL is never sent with the bytes. */
-function unsentProperties(record: VersionToCopy['record']): readonly RevisedProperty[] {
-  const revised = revisedProperties(record);
-  return record.acl === undefined || revised.includes('acl') ? revised : [...revised, 'acl'];
+function completed({ bucket, record }: AddressedVersion, name: CopyName): CopyRecord {
+  return { ...name, state: 'COMPLETED', ...(hasDisabledAcl(bucket, record) && { reason: ACL_DISABLED }) };
 }
 
 function sendProperties(
   parts: CopyParts,
   version: AddressedVersion,
   name: CopyName,
-  {
-    names: properties,
-    mayShorten,
-  }: { readonly names: readonly RevisedProperty[]; readonly mayShorten: boolean },
+  { names: properties, isVerification }: OutdatedProperties,
 ): Promise<SiteRefusal | undefined> {
   const { remote: to, bucket, key, rule } = version;
   const keepsAcl = rule.Destination.AccessControlTranslation === undefined;
   const names = properties.filter((property) => property !== 'acl' || keepsAcl);
   const versionId = name.version === '' ? undefined : (name.version ?? version.record.versionId);
-  return withoutRefusedRetention(parts, version, ({ record }) => {
+  const target = { to, key, versionId, bucketOwner: bucket.account, mayShorten: !isVerification };
+  return withoutRefusedRetention(parts, version, (accepted) => {
     // An empty retention would remove the one that the destination has.
-    const isLeftOut = record.retention !== version.record.retention;
+    const isLeftOut = accepted.record.retention !== version.record.retention;
     const sent = names.filter((property) => property !== 'retention' || !isLeftOut);
-    return sendChanges({ to, key, versionId, record, bucketOwner: bucket.account, mayShorten }, sent);
+    return sendChanges({ ...target, record: propertiesToSend(accepted, isVerification) }, sent);
   });
 }
 
@@ -212,10 +204,6 @@ async function withoutRefusedRetention<Answer extends SiteAnswer | undefined>(
       return answer;
   }
   return send({ ...version, record });
-}
-
-function hasExpired({ clock }: CopyParts, { retention }: VersionToCopy['record']): boolean {
-  return retention !== undefined && Date.parse(retention.until) <= clock.nowMs();
 }
 
 /** The id and ETag of the copy, if they differ from ours. A store without versions gives no id. */
@@ -259,7 +247,8 @@ async function recordCopy(parts: CopyParts, version: AddressedVersion, result: C
     versionId: record.versionId,
     change: (properties) => {
       const isOutdated = copy.state === 'COMPLETED' && JSON.stringify(properties.revised) !== sent;
-      return withCopy(properties, rule, isOutdated ? { ...copy, state: 'CHANGED' } : copy, rules);
+      const outdated = hasUnsentChange(properties, rule) ? REPLICA_CHANGE : ({ state: 'CHANGED' } as const);
+      return withCopy(properties, rule, isOutdated ? { ...copy, ...outdated } : copy, rules);
     },
   });
 }

@@ -1,20 +1,27 @@
-// Requests a verification when a site or a rule begins to point elsewhere, because the records would
-// otherwise say that an empty destination has everything.
+// Requests a verification when a destination is no longer the one that the records speak of, because they
+// would otherwise say that an empty bucket has everything. That happens when a site or a rule begins to point
+// elsewhere, and when the bucket there is created again or its site is recovered.
 //
-// The addresses of sites are stored in the cluster. The destinations of rules are remembered only by the
-// leader: a record names its destination, unless an earlier release wrote it.
+// The addresses of sites and the identities of their buckets are stored in the cluster. The destinations of
+// rules are remembered only by the leader: a record names its destination, unless an earlier release wrote
+// it.
 
 import { createHash } from 'node:crypto';
 import type { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { destinationOf } from '../../contracts/replica.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import { inParallel } from '../../base/platform/parallel.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Controls } from './controls.ts';
+import { Destinations, type Destination, type Target } from './destination.ts';
+import { identityOf, KnownDestinations } from './known-destinations.ts';
 import type { RemoteSite } from './remote-site.ts';
 import type { ReplicationSites } from './sites/replication-sites.ts';
 
 const ADDRESS_PREFIX = 'replication-address.';
 
-export interface DestinationWatchParts {
+export interface DestinationWatchParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly values: Pick<KvBucket, 'read' | 'write'>;
   readonly controls: Pick<Controls, 'verify'>;
   readonly sites: Pick<ReplicationSites, 'route'>;
@@ -26,13 +33,84 @@ export class DestinationWatch {
   /** By bucket id. They stay when the rules of the bucket are deleted. */
   readonly #destinations = new Map<string, readonly string[]>();
 
+  readonly #known: KnownDestinations;
+  readonly #descriptions = new WeakMap<RemoteSite, Destinations>();
+  /** The confirmations in progress. */
+  readonly #confirmations = new WeakMap<RemoteSite, Promise<string | undefined>>();
+  #buckets: readonly BucketRecord[] = [];
+
   constructor(parts: DestinationWatchParts) {
     this.#parts = parts;
+    this.#known = new KnownDestinations({
+      values: parts.values,
+      bucketIds: () => this.#buckets.map(({ id }) => id),
+    });
+  }
+
+  /** Every description passes through this watch, so no copy is recorded for an unknown bucket. */
+  destinationsAt(site: RemoteSite): Destinations {
+    const { clock, logger } = this.#parts;
+    const onDescribed = (target: Target, destination: Destination) =>
+      this.#note(site.config.name, target, destination);
+    const destinations =
+      this.#descriptions.get(site) ?? new Destinations({ site, clock, logger, onDescribed });
+    this.#descriptions.set(site, destinations);
+    return destinations;
+  }
+
+  /**
+   * Asks the site for each of its destinations, or joins the round in progress. Resolves with the reason why
+   * one of them is not confirmed, and never rejects.
+   */
+  confirm(site: RemoteSite): Promise<string | undefined> {
+    const confirmation =
+      this.#confirmations.get(site) ??
+      this.#askAll(site)
+        .catch(messageOf)
+        .finally(() => this.#confirmations.delete(site));
+    this.#confirmations.set(site, confirmation);
+    return confirmation;
+  }
+
+  async #askAll(site: RemoteSite): Promise<string | undefined> {
+    const { name } = site.config;
+    let problem: string | undefined;
+    await inParallel(this.#targetsAt(name), async (target) => {
+      const destination = await this.destinationsAt(site).describe(target, 'new');
+      if (destination.refusal !== undefined)
+        problem ??= `the bucket ${target.to} at ${name} answers ${destination.refusal.reason}`;
+      else if (identityOf(destination) === undefined && (await this.#known.has(name, target)))
+        problem ??= `${name} no longer lists the bucket ${target.to}. Its key needs s3:ListAllMyBuckets.`;
+    });
+    return problem;
+  }
+
+  *#targetsAt(site: string): Iterable<Target> {
+    for (const bucket of this.#buckets) {
+      const targets = new Map<string, Target>();
+      for (const rule of bucket.settings?.replication?.Rules ?? []) {
+        const route = this.#parts.sites.route(bucket, rule);
+        if (rule.Status === 'Enabled' && route.kind === 'allowed' && route.siteName === site)
+          targets.set(route.bucket, { bucket, rule, to: route.bucket });
+      }
+      yield* targets.values();
+    }
+  }
+
+  async #note(site: string, target: Target, destination: Destination): Promise<void> {
+    // A verification would fail every version while the new bucket has no versioning yet.
+    if (destination.refusal !== undefined) return;
+    await this.#known.note(site, target, destination, async () => {
+      const { name: bucket } = target.bucket;
+      await this.#parts.controls.verify({ site, bucket });
+      this.#parts.logger.warn('a destination was replaced or recovered, so it is verified', { site, bucket });
+    });
   }
 
   /** `buckets` are all that exist. Returns true if a verification was requested. */
   async check(sites: readonly RemoteSite[], buckets: readonly BucketRecord[]): Promise<boolean> {
     const requested: boolean[] = [];
+    this.#buckets = buckets;
     for (const site of sites) if (!this.#checkedSites.has(site)) requested.push(await this.#checkSite(site));
     for (const bucket of buckets)
       if (bucket.settings?.replication !== undefined) requested.push(await this.#checkRules(bucket));

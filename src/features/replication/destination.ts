@@ -2,17 +2,21 @@
 // bucket it is.
 
 import { LRUCache } from 'lru-cache';
-import { BUCKET_CREATED_HEADER, BUCKET_ID_HEADER } from '../../contracts/replica.ts';
-import type { ObjectRecord } from '../../contracts/records.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { RemoteBucket, SiteAnswer, SiteRefusal } from './remote-site.ts';
+import { BUCKET_CREATED_HEADER, BUCKET_ID_HEADER, METADATA_EPOCH_HEADER } from '../../contracts/replica.ts';
+import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
+import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import { parseXml } from '../../s3/gateway/xml-parser.ts';
+import { ownerHeadersOf } from './copy-headers.ts';
+import type { RemoteSite, SiteAnswer, SiteRefusal } from './remote-site.ts';
+import { ASK_VERSIONING } from './store-reply.ts';
 
-const CACHE_MS = 60_000;
 /**
- * For decisions that an outdated answer would make wrong: the bucket may have been created again, or
- * suspended.
+ * `recent` is for decisions that an outdated answer would make wrong: the bucket may have been created again,
+ * or suspended.
  */
-const SHORT_CACHE_MS = 1_000;
+const AGE_MAX_MS = { cached: 60_000, recent: 1_000, new: 0 };
 const CACHED_BUCKETS_MAX = 10_000;
 
 export const NOT_VERSIONED: SiteRefusal = { kind: 'refused', status: 409, reason: 'DestinationNotVersioned' };
@@ -24,7 +28,11 @@ export interface Destination {
    */
   readonly store: 'predastore' | 'earlier-predastore' | 'other';
   /** Absent unless the store is `predastore` and has answered. */
-  readonly identity?: { readonly id: string; readonly createdMs: number };
+  readonly id?: string;
+  /** Absent if the store does not tell. */
+  readonly createdMs?: number;
+  /** See METADATA_EPOCH_HEADER. Releases up to 0.7.0 do not send it. */
+  readonly epoch?: string;
   /** Why nothing may be sent to the bucket. */
   readonly refusal?: SiteRefusal;
 }
@@ -35,56 +43,107 @@ interface CacheEntry {
   answeredMs: number;
 }
 
+/** A source bucket, and the bucket `to` at a site that its rule names. */
+export interface Target {
+  readonly bucket: BucketRecord;
+  readonly rule: ReplicationRule;
+  readonly to: string;
+}
+
+export interface DestinationsParts extends Pick<Runtime, 'clock' | 'logger'> {
+  readonly site: Pick<RemoteSite, 'bucket'>;
+  /** Gets each description before it is used. */
+  readonly onDescribed: (target: Target, destination: Destination) => Promise<void>;
+}
+
 /** Caches the descriptions of the buckets of one site. */
 export class Destinations {
-  readonly #clock: Clock;
+  readonly #parts: DestinationsParts;
   readonly #cache = new LRUCache<string, CacheEntry>({ max: CACHED_BUCKETS_MAX });
+  /** The ListBuckets request in progress. */
+  #listing: Promise<ReadonlyMap<string, number>> | undefined;
 
-  constructor(clock: Clock) {
-    this.#clock = clock;
+  constructor(parts: DestinationsParts) {
+    this.#parts = parts;
   }
 
-  /** `name` identifies the bucket and the credentials. Throws if the site cannot be reached. */
-  async describe(name: string, bucket: RemoteBucket, needsIdentity: boolean): Promise<Destination> {
+  /** Throws if the site cannot be reached. */
+  async describe(target: Target, age: keyof typeof AGE_MAX_MS): Promise<Destination> {
+    const name = `${target.bucket.id} ${target.rule.Destination.Bucket}`;
     const cached = this.#cache.get(name);
-    if (cached !== undefined) {
-      const ageMs = this.#clock.monotonicMs() - cached.answeredMs;
+    if (cached !== undefined && age !== 'new') {
+      const ageMs = this.#parts.clock.monotonicMs() - cached.answeredMs;
       const destination = await cached.destination;
       // An earlier release does not refuse replicas when its versioning is suspended.
-      const mustBeRecent = needsIdentity || destination.store === 'earlier-predastore';
-      if (ageMs < (mustBeRecent ? SHORT_CACHE_MS : CACHE_MS)) return destination;
+      if (ageMs < AGE_MAX_MS[destination.store === 'earlier-predastore' ? 'recent' : age]) return destination;
     }
-    return this.#request(name, bucket);
-  }
-
-  async #request(name: string, bucket: RemoteBucket): Promise<Destination> {
     const running = this.#cache.get(name);
-    if (running?.answeredMs === Infinity) return running.destination;
-    const answer = bucket.send({ method: 'GET', key: '', query: { versioning: '' } });
-    const entry = { destination: answer.then(destinationIn), answeredMs: Infinity };
+    if (running?.answeredMs === Infinity && age !== 'new') return running.destination;
+    const entry = { destination: this.#request(target), answeredMs: Infinity };
     this.#cache.set(name, entry);
     let isUsable = false;
     try {
       const destination = await entry.destination;
-      entry.answeredMs = this.#clock.monotonicMs();
+      entry.answeredMs = this.#parts.clock.monotonicMs();
       isUsable = destination.refusal === undefined;
       return destination;
     } finally {
       if (!isUsable) this.#cache.delete(name);
     }
   }
+
+  async #request(target: Target): Promise<Destination> {
+    const { site, onDescribed } = this.#parts;
+    const answer = await site.bucket(target.to, ownerHeadersOf(target.rule)).send(ASK_VERSIONING);
+    const destination = predastoreIn(answer) ?? (await this.#otherStore(target.to, answer));
+    await onDescribed(target, destination);
+    return destination;
+  }
+
+  async #otherStore(name: string, answer: SiteAnswer): Promise<Destination> {
+    // A key may write to a bucket whose versioning it may not read.
+    if (answer.kind === 'refused' && answer.reason === 'NoSuchBucket')
+      return { store: 'other', refusal: answer };
+    this.#listing ??= this.#listBuckets().finally(() => (this.#listing = undefined));
+    const createdMs = (await this.#listing).get(name);
+    return createdMs === undefined ? { store: 'other' } : { store: 'other', createdMs };
+  }
+
+  /** The creation times by name. Replication also works if the key or a proxy does not allow this request. */
+  async #listBuckets(): Promise<ReadonlyMap<string, number>> {
+    try {
+      const answer = await this.#parts.site.bucket('').send({ method: 'GET' });
+      if (answer.kind === 'refused') return new Map();
+      const buckets =
+        parseXml(answer.text, 'ListAllMyBucketsResult').child('Buckets')?.children('Bucket') ?? [];
+      const times = buckets.map(
+        (one) => [one.child('Name')?.text ?? '', Date.parse(one.child('CreationDate')?.text ?? '')] as const,
+      );
+      return new Map(times.filter(([, createdMs]) => !Number.isNaN(createdMs)));
+    } catch (error) {
+      this.#parts.logger.debug('the buckets of a site cannot be listed', { reason: messageOf(error) });
+      return new Map();
+    }
+  }
 }
 
-function destinationIn(answer: SiteAnswer): Destination {
+/** Undefined for another store. */
+function predastoreIn(answer: SiteAnswer): Destination | undefined {
   const { [BUCKET_ID_HEADER]: id, [BUCKET_CREATED_HEADER]: created, server } = answer.headers ?? {};
   const isIdentified = typeof id === 'string' && typeof created === 'string';
-  if (!isIdentified && server !== 'Predastore') return { store: 'other' };
+  if (!isIdentified && server !== 'Predastore') return undefined;
   // It may be an earlier release without versioning, which would store a replica over a client's object.
   if (answer.kind === 'refused') return { store: 'predastore', refusal: answer };
   const refusal = answer.text.includes('<Status>Enabled</Status>') ? {} : { refusal: NOT_VERSIONED };
-  return isIdentified
-    ? { store: 'predastore', identity: { id, createdMs: Date.parse(created) }, ...refusal }
-    : { store: 'earlier-predastore', ...refusal };
+  if (!isIdentified) return { store: 'earlier-predastore', ...refusal };
+  const epoch = answer.headers[METADATA_EPOCH_HEADER];
+  return {
+    store: 'predastore',
+    id,
+    createdMs: Date.parse(created),
+    ...(typeof epoch === 'string' && { epoch }),
+    ...refusal,
+  };
 }
 
 /**
@@ -93,12 +152,12 @@ function destinationIn(answer: SiteAnswer): Destination {
  */
 export function cameFrom(
   { sources, modified }: Pick<ObjectRecord, 'sources' | 'modified'>,
-  { store, identity }: Destination,
+  { store, id, createdMs = 0 }: Destination,
 ): 'yes' | 'no' | 'unknown' {
   if (store === 'other') return 'no';
   // Earlier releases do not name themselves as a source, so a replica with sources is not theirs.
   if (store === 'earlier-predastore') return sources === undefined ? 'unknown' : 'no';
-  if (identity === undefined) return 'unknown';
-  if (sources !== undefined) return sources.includes(identity.id) ? 'yes' : 'no';
-  return identity.createdMs > Date.parse(modified) ? 'no' : 'unknown';
+  if (id === undefined) return 'unknown';
+  if (sources !== undefined) return sources.includes(id) ? 'yes' : 'no';
+  return createdMs > Date.parse(modified) ? 'no' : 'unknown';
 }

@@ -1,9 +1,9 @@
-// Asks a destination whether it has the copy of a version.
+// Asks a destination whether it has the copy of a version, and whether a copy would replace newer data there.
 
-import { NULL_VERSION } from '../../base/core/ids.ts';
+import { isLaterVersion, NULL_VERSION } from '../../base/core/ids.ts';
 import { versionsOfKey } from '../../objects/read/find-record.ts';
 import type { SiteAnswer } from './remote-site.ts';
-import { copyAt, type AddressedVersion, type CopyParts } from './version-to-copy.ts';
+import { copyAt, type AddressedVersion, type CopyParts, type VersionToCopy } from './version-to-copy.ts';
 
 /** Sending a smaller version costs about as much as asking for it. */
 export const WORTH_ASKING_BYTES = 1024 * 1024;
@@ -22,8 +22,46 @@ export async function hasCopy(
   }
   // An earlier release sent this version as if a client had written it.
   if (destination.store !== 'other') return copy.version !== '' && hasVersion(version, copy.version);
-  // A noncurrent version could not be sent again, because it would become current.
+  if (await isLost(version, copy.version)) return false;
   return !isCurrent || isUpToDate(parts, version);
+}
+
+/** Unless the bucket is younger than the version, only its own clients or rules can have removed the copy. */
+async function isLost(version: AddressedVersion, copyId: string): Promise<boolean> {
+  const isYounger = (version.destination.createdMs ?? 0) > Date.parse(version.record.modified);
+  return copyId !== '' && isYounger && !(await hasVersion(version, copyId));
+}
+
+/** Whether a store that orders by arrival has a newer version, which this one would hide or replace. */
+export async function isOvertaken(
+  parts: Pick<CopyParts, 'metadata'>,
+  version: AddressedVersion,
+): Promise<boolean> {
+  const { destination, remote, key, record, copy } = version;
+  if (destination.store !== 'other') return false;
+  // If the store has lost this copy, it may have lost the newer ones too, whatever their records say.
+  const verdict = (copy?.version ?? '') === '' ? isOvertakenByRecords(version) : undefined;
+  if (verdict !== undefined) return verdict;
+  const served = await remote.send({ method: 'HEAD', key });
+  if (isEmpty(served)) return false;
+  const original = await originalOf(parts, version, served);
+  if (original === undefined) return mayBeNewer(served, record);
+  return isLaterVersion(original.versionId ?? '', record.versionId);
+}
+
+/**
+ * Undefined if the records cannot tell. First attempts are made in order. Before a later one, an expiry or a
+ * discard may have removed the record of a newer copy, and both leave a delete marker.
+ */
+function isOvertakenByRecords({
+  record,
+  arns,
+  newerCopies,
+  isKeyDeleted,
+}: AddressedVersion): boolean | undefined {
+  if (arns.some((arn) => newerCopies.has(arn))) return true;
+  const isFirstAttempt = record.replication === 'PENDING' && copyAt(record, arns) === undefined;
+  return isFirstAttempt || !isKeyDeleted ? false : undefined;
 }
 
 async function hasVersion({ remote, key, record }: AddressedVersion, versionId: string): Promise<boolean> {
@@ -36,18 +74,41 @@ async function hasVersion({ remote, key, record }: AddressedVersion, versionId: 
  * Whether a store that orders by arrival serves the current version, or something that a client wrote there
  * later.
  */
-async function isUpToDate(
-  { metadata }: Pick<CopyParts, 'metadata'>,
-  version: AddressedVersion,
-): Promise<boolean> {
-  const { remote, bucket, key, record, arns } = version;
+async function isUpToDate(parts: Pick<CopyParts, 'metadata'>, version: AddressedVersion): Promise<boolean> {
+  const { remote, key, record, arns } = version;
   const served = await remote.send({ method: 'HEAD', key });
   if (record.deleteMarker === true && served.kind === 'refused') return true;
   if (isCopyOf(served, record, arns)) return true;
-  if (served.kind === 'refused' && served.headers?.[VERSION_HEADER] === undefined) return false;
-  for await (const { record: other } of versionsOfKey(metadata, bucket.id, key))
-    if (isCopyOf(served, other, arns)) return false;
+  if (isEmpty(served) || (await originalOf(parts, version, served)) !== undefined) return false;
   return mayBeNewer(served, record);
+}
+
+/** The key has neither an object nor a delete marker. */
+function isEmpty(served: SiteAnswer): boolean {
+  return served.kind === 'refused' && served.headers?.[VERSION_HEADER] === undefined;
+}
+
+/** The newest version here of which the store serves a copy. */
+async function originalOf(
+  { metadata }: Pick<CopyParts, 'metadata'>,
+  { bucket, key, arns }: AddressedVersion,
+  served: SiteAnswer,
+): Promise<Pick<VersionToCopy['record'], 'versionId'> | undefined> {
+  let withSameEtag: VersionToCopy['record'] | undefined;
+  for await (const { record } of versionsOfKey(metadata, bucket.id, key)) {
+    if (hasIdOf(served, record, arns)) return record;
+    if (isCopyOf(served, record, arns)) withSameEtag ??= record;
+  }
+  return withSameEtag;
+}
+
+function hasIdOf(
+  served: SiteAnswer,
+  record: Pick<VersionToCopy['record'], 'copies'>,
+  arns: readonly string[],
+): boolean {
+  const { version = '' } = copyAt(record, arns) ?? {};
+  return version !== '' && served.headers?.[VERSION_HEADER] === version;
 }
 
 function isCopyOf(
@@ -55,9 +116,8 @@ function isCopyOf(
   record: Pick<AddressedVersion['record'], 'copies' | 'etag'>,
   arns: readonly string[],
 ): boolean {
-  const { version = '', etag = record.etag } = copyAt(record, arns) ?? {};
-  if (version !== '' && served.headers?.[VERSION_HEADER] === version) return true;
-  return served.kind === 'done' && served.headers.etag === `"${etag}"`;
+  const { etag = record.etag } = copyAt(record, arns) ?? {};
+  return hasIdOf(served, record, arns) || (served.kind === 'done' && served.headers.etag === `"${etag}"`);
 }
 
 /**

@@ -12,8 +12,9 @@ import { decodeSummary } from '../../metadata/records/record-codec.ts';
 import { parseSubject } from '../../metadata/subjects.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
+import { supervise } from '../../base/platform/task.ts';
 import type { ReplicationFeed, ChangeListener } from './change-feed.ts';
-import type { Controls, Verification } from './controls.ts';
+import { covers, type Controls, type Verification } from './controls.ts';
 import { DestinationWatch, type DestinationWatchParts } from './destination-watch.ts';
 import type { RemoteSite } from './remote-site.ts';
 import type { ScheduledVersion } from './retry-schedule.ts';
@@ -30,7 +31,10 @@ const FULL_SCAN_INTERVAL_MS = 3_600_000;
  */
 const PENDING_MARKS = ['":"PENDING"', '"state":"CHANGED"', '"replication":"REPLICA"'];
 
-export type TermAccess = Pick<SiteReplicatorParts, 'site' | 'bucketOf' | 'pendingOnly' | 'isRefill'>;
+export type TermAccess = Pick<
+  SiteReplicatorParts,
+  'site' | 'destinations' | 'bucketOf' | 'pendingOnly' | 'isRefill'
+>;
 
 export interface LeaderTermParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly buckets: Pick<MetadataStore['buckets'], 'list'>;
@@ -111,6 +115,11 @@ export class LeaderTerm {
   /** Why a pending version has not been sent to `site`; undefined if it only waits for its turn. */
   reasonFor(site: string, version: ScheduledVersion): string | undefined {
     return this.#isPaused ? 'replication is paused' : this.#activeSite(site)?.reasonFor(version);
+  }
+
+  /** See `DestinationWatch.confirm`. The next refresh begins a verification that this has requested. */
+  confirm(site: RemoteSite): Promise<string | undefined> {
+    return this.#destinations.confirm(site);
   }
 
   retryNow(bucketId: string): void {
@@ -234,6 +243,7 @@ export class LeaderTerm {
     setMaxListeners(0, stopping.signal);
     const access: TermAccess = {
       site,
+      destinations: this.#destinations.destinationsAt(site),
       bucketOf: (id) => this.#buckets.get(id)?.record,
       isRefill: (bucket) => this.#unfinished(name, bucket).some(({ refill }) => refill === true),
       pendingOnly: (id) => this.inventory.only(id, (counts) => (counts.get(name)?.pendingVersions ?? 0) > 0),
@@ -242,6 +252,7 @@ export class LeaderTerm {
     this.#running.set(name, { site, replicator, stopping });
     for (const { record } of this.#buckets.values())
       replicator.scan(record, this.#unfinished(name, record).length > 0);
+    this.#confirmUnasked(site);
     // If it fails, the next refresh starts another one.
     this.#track(
       replicator.run().finally(() => {
@@ -253,10 +264,7 @@ export class LeaderTerm {
 
   /** The requests that cover the bucket at the site. */
   #unfinished(site: string, { name }: BucketRecord): readonly Verification[] {
-    return this.#verifications.filter(
-      (it) =>
-        it.request > this.#verifiedRequest && (it.site ?? site) === site && (it.bucket ?? name) === name,
-    );
+    return this.#verifications.filter((it) => it.request > this.#verifiedRequest && covers(it, site, name));
   }
 
   #startVerifications(afterRequest: number): void {
@@ -275,6 +283,16 @@ export class LeaderTerm {
     this.#fullScanDueMs = this.#parts.clock.monotonicMs() + FULL_SCAN_INTERVAL_MS;
     this.inventory.recheck();
     this.#scanAll();
+    for (const { site } of this.#running.values()) this.#confirmUnasked(site);
+  }
+
+  /** A replaced destination must be noticed even if nothing is written and no operator asks. */
+  #confirmUnasked(site: RemoteSite): void {
+    const { name } = site.config;
+    const log = (reason: string | undefined): void => {
+      if (reason !== undefined) this.#parts.logger.debug('a site is not confirmed', { site: name, reason });
+    };
+    supervise(this.confirm(site).then(log), this.#parts.logger, 'confirming a site');
   }
 
   async #apply(messages: readonly TailMessage[]): Promise<void> {

@@ -1,5 +1,5 @@
 // Sends the requests of replication to another site, and separates permanent refusals from errors that a
-// retry may overcome.
+// retry may overcome. A reply that is not from an S3 store counts as an outage.
 
 import type { SiteConfig } from '../../contracts/config/config.ts';
 import { readText, unreachable, type TextResponse } from '../../net/outbound/http.ts';
@@ -7,6 +7,7 @@ import { errorIn, RemoteStoreClient, type S3Request } from '../../s3/remote-stor
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { SiteResponseError } from './copy-failure.ts';
+import { ASK_VERSIONING, isStoreReply } from './store-reply.ts';
 import { SiteTransports, type SiteTransport } from './site-transports.ts';
 
 /** A page of ListParts is the longest response. */
@@ -14,7 +15,7 @@ const RESPONSE_BYTES_MAX = 1024 * 1024;
 /** Request Timeout and Too Many Requests. */
 const RETRYABLE_STATUSES: ReadonlySet<number> = new Set([408, 429]);
 /** Some stores do not implement tags or ACLs. */
-const NOT_IMPLEMENTED = 501;
+export const NOT_IMPLEMENTED = 501;
 /** Errors of the network, the clocks or the credentials, and not of the version that was sent. */
 const RETRYABLE_CODES: ReadonlySet<string> = new Set([
   'BadDigest',
@@ -79,6 +80,22 @@ export class RemoteSite {
 
   async #send(request: S3Request): Promise<SiteAnswer> {
     const { endpoint } = this.#client;
+    const reply = await this.#exchange(request);
+    const { status, headers, text } = reply;
+    const askBucket = () => this.#exchange({ ...ASK_VERSIONING, bucket: request.bucket ?? '' });
+    if (!(await isStoreReply(request, reply, askBucket)))
+      throw unreachable(
+        endpoint,
+        `the answer ${status} is not from an S3 store. Check the endpoint and its proxy.`,
+      );
+    const error = errorIn(reply);
+    if (error === undefined) return { kind: 'done', headers, text };
+    if (isPermanent(status, error)) return { kind: 'refused', status, reason: error.code, headers };
+    throw new SiteResponseError(endpoint.host, status, error.code);
+  }
+
+  async #exchange(request: S3Request): Promise<TextResponse> {
+    const { endpoint } = this.#client;
     const transport = await this.#transports.choose().catch((error: unknown) => {
       throw unreachable(endpoint, error);
     });
@@ -87,13 +104,10 @@ export class RemoteSite {
       throw error;
     });
     this.transport = transport.name;
-    const { status, headers, text } = await readText(endpoint, response, RESPONSE_BYTES_MAX);
+    const reply = await readText(endpoint, response, RESPONSE_BYTES_MAX);
     // The site does not read the rest of a request body that it has refused.
-    if (request.body !== undefined && status >= 300) response.destroy();
-    const error = errorIn({ status, headers, text });
-    if (error === undefined) return { kind: 'done', headers, text };
-    if (isPermanent(status, error)) return { kind: 'refused', status, reason: error.code, headers };
-    throw new SiteResponseError(endpoint.host, status, error.code);
+    if (request.body !== undefined && reply.status >= 300) response.destroy();
+    return reply;
   }
 }
 

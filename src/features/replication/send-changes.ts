@@ -7,7 +7,7 @@ import type { AclRecord } from '../../contracts/acl-record.ts';
 import type { ObjectRecord, RevisedProperty } from '../../contracts/records.ts';
 import { once } from '../../base/core/body.ts';
 import { document, element, leaf } from '../../s3/gateway/xml.ts';
-import type { RemoteBucket, SiteAnswer, SiteRefusal } from './remote-site.ts';
+import { NOT_IMPLEMENTED, type RemoteBucket, type SiteAnswer, type SiteRefusal } from './remote-site.ts';
 
 export interface ChangedVersion {
   readonly to: RemoteBucket;
@@ -33,9 +33,12 @@ export async function sendChanges(
     const change = changeOf(version, name);
     // An original ACL gets the time of the version, so that it cannot replace a later one.
     const answer = await send(version, change, version.record.revised?.[name] ?? version.record.modified);
+    if (answer.kind === 'done') continue;
     // A bucket with BucketOwnerEnforced has no ACLs. AWS also replicates to it without them.
-    const hasNoAcls = answer.kind === 'refused' && answer.reason === 'AccessControlListNotSupported';
-    if (answer.kind === 'refused' && !hasNoAcls) return answer;
+    const hasNoAcls = answer.reason === 'AccessControlListNotSupported';
+    const isPrivateAnyway =
+      name === 'acl' && version.record.acl === undefined && answer.status === NOT_IMPLEMENTED;
+    if (!hasNoAcls && !isPrivateAnyway) return answer;
   }
   return undefined;
 }

@@ -7,14 +7,14 @@
 import type { BucketRecord } from '../../contracts/records.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { ListedVersion } from '../../metadata/view/version-listing.ts';
-import { NO_COPIES, pendingFor, withDeliveredCopies } from '../../objects/copy-state.ts';
+import { NO_COPIES, pendingFor, takesReplicas, withDeliveredCopies } from '../../objects/copy-state.ts';
 import { versionsOfKey } from '../../objects/read/find-record.ts';
+import { markerCause } from '../../objects/removal.ts';
 import { replicationRules } from '../../objects/replication-rules.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { backoffMs } from '../../base/platform/random.ts';
 import { Backlog, WORKERS_PER_SHARE, type SizeClass, type QueuedKey } from './backlog.ts';
 import { isConnectionFailure, SourceMonitor, type CopyFailure } from './copy-failure.ts';
-import { ownerHeadersOf } from './copy-headers.ts';
 import { copyVersion, type CopyEnding } from './copy-version.ts';
 import { travelsInParts } from './part-plan.ts';
 import { RetrySchedule, type ScheduledVersion } from './retry-schedule.ts';
@@ -43,7 +43,7 @@ export interface SiteReplicatorParts extends CopyParts, Pick<Runtime, 'logger' |
 }
 
 type Version = Pick<ListedVersion, 'key' | 'record'>;
-type Copy = Omit<VersionToCopy, 'isCurrent' | 'newerCopies'>;
+type Copy = Omit<VersionToCopy, 'isCurrent' | 'isKeyDeleted' | 'newerCopies'>;
 /** `deferred`: the retry schedule has the version. `unreachable`: the connection failed. */
 type Outcome = 'done' | 'deferred' | 'unreachable';
 
@@ -162,10 +162,12 @@ export class SiteReplicator {
     const isRefill = verify && this.#parts.isRefill(bucket);
     const rules = replicationRules(bucket, key, record);
     return rules.flatMap((rule) => {
-      const pendingWork = pendingFor(record, rule, rules);
+      const pendingWork = pendingFor(bucket, record, rule, rules);
       const wasAttempted =
         record.copies?.[rule.Destination.Bucket] !== undefined ||
-        (record.replication === 'REPLICA' ? isRefill : record.replication !== undefined);
+        (record.replication === 'REPLICA'
+          ? isRefill || (takesReplicas(rule) && record.revised !== undefined)
+          : record.replication !== undefined);
       if (pendingWork === undefined && !(verify && wasAttempted)) return [];
       const route = sites.route(bucket, rule, record);
       if (route.kind !== 'allowed' || route.siteName !== site.config.name) return [];
@@ -228,12 +230,9 @@ export class SiteReplicator {
 
   /** A store that orders versions by arrival could never get the older version afterwards. */
   async #acceptsAnyOrder(version: VersionToCopy): Promise<boolean> {
-    const { bucket, rule, to } = version;
-    const { site, destinations } = this.#parts;
     // A destination that has just failed for the whole group is not asked again.
     if (this.#retries.defers(version, false)) return false;
-    const remote = site.bucket(to, ownerHeadersOf(rule));
-    const { store } = await destinations.describe(`${bucket.id} ${rule.Destination.Bucket}`, remote, false);
+    const { store } = await this.#parts.destinations.describe(version, 'cached');
     return store !== 'other';
   }
 
@@ -243,9 +242,13 @@ export class SiteReplicator {
     if (bucket === undefined) return [];
     const copies: VersionToCopy[] = [];
     let newerCopies = NO_COPIES;
+    let isCurrent = true;
+    let isKeyDeleted: boolean | undefined;
     for await (const version of versionsOfKey(this.#parts.metadata, bucketId, key)) {
+      isKeyDeleted ??= version.record.deleteMarker === true;
       for (const copy of this.#copiesOf(bucket, version, verify))
-        copies.push({ ...copy, isCurrent: version.isLatest, newerCopies });
+        copies.push({ ...copy, isCurrent, isKeyDeleted, newerCopies });
+      isCurrent &&= markerCause(bucket, key, version.record) === 'expiry';
       newerCopies = withDeliveredCopies(newerCopies, version.record);
     }
     return copies.reverse();

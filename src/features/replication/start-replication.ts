@@ -7,8 +7,8 @@ import { S3Error } from '../../contracts/s3-errors.ts';
 import { leaseBucket, LeaderLease } from '../../cluster/election/leader-lease.ts';
 import { deriveSecret } from '../../base/platform/master-key.ts';
 import { openChangeFeed } from './change-feed.ts';
+import { claimsOf } from './claims.ts';
 import { Controls } from './controls.ts';
-import { Destinations } from './destination.ts';
 import { OpenUploads } from './open-uploads.ts';
 import type { RemoteSite } from './remote-site.ts';
 import { Replicator } from './replicator.ts';
@@ -55,6 +55,7 @@ function startReplicator(node: FeatureContext, sites: ReplicationSites, runtime:
   const common = { buckets: metadata.buckets, reader, objects, sites, newRequestId, clock, random, logger };
   const lease = new LeaderLease({ values, clock, holder, key: LEASE_KEY });
   const controls = new Controls(values, clock, lease, metadata);
+  node.objectContext.replicationClaims.source = claimsOf({ sites, controls, clock });
   const report = new StatusReport({ ...common, saved: new SavedCounts(values), metrics });
   const replicator = new Replicator({
     ...common,
@@ -70,7 +71,6 @@ function startReplicator(node: FeatureContext, sites: ReplicationSites, runtime:
         metadata,
         holds: metadata.leases.holds,
         isDefault: site.config.name === config.sites[0]?.name,
-        destinations: new Destinations(clock),
         uploads: openUploadsAt(site, values),
         gate: new TransferGate(clock),
         bandwidth: new BandwidthLimit(site.config, clock),

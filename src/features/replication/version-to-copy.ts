@@ -31,7 +31,10 @@ export interface CopyParts {
 
 export interface VersionToCopy extends ObjectLocator {
   readonly record: Omit<ObjectRecord, 'blobs' | 'parts'>;
+  /** No newer version is replicated. The marker of an expiry does not count, because it stays here. */
   readonly isCurrent: boolean;
+  /** The newest version of the key is a delete marker, of any cause. */
+  readonly isKeyDeleted: boolean;
   /**
    * See `withDeliveredCopies`: the destinations that order by arrival and have a newer version of the key.
    */
@@ -62,4 +65,9 @@ export function copyAt(
   arns: readonly string[],
 ): CopyRecord | undefined {
   return arns.map((arn) => copies?.[arn]).find((copy) => copy !== undefined);
+}
+
+/** True only during a verification, because nothing else looks at such a version. */
+export function isRecordedAsComplete({ record, pendingWork, copy }: AddressedVersion): boolean {
+  return pendingWork === undefined && (copy?.state ?? record.replication) === 'COMPLETED';
 }

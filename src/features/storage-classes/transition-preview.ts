@@ -50,6 +50,8 @@ function walkPartsOf(
 ): WalkParts {
   return {
     objects: {
+      // A version that waits for replication gets its transition later, so it counts too.
+      replicationClaim: () => Promise.resolve(() => false),
       listVersions: (request) => objects.listVersions(request),
       remove: () => Promise.resolve({ kind: 'removed' }),
       transition,

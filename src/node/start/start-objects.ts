@@ -7,6 +7,7 @@ import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
 import type { Config } from '../../contracts/config/config.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { ReplicationClaims } from '../../objects/removal.ts';
 import type { ObjectContext } from '../../objects/object-context.ts';
 import type { KmsSecrets } from '../../objects/customer-key.ts';
 import { DamageReports } from '../../objects/repair/damage-reports.ts';
@@ -66,6 +67,7 @@ function createObjectContext(
     holds: metadata.leases.holds,
     turns: new KeyLocks(),
     kmsSecrets,
+    replicationClaims: new ReplicationClaims(),
     room,
     overflows: new OverflowReports({ clock, logger, metrics: runtime.metrics }),
     bodyTurns: new BodyTurns(clock),

@@ -11,7 +11,8 @@ import { composeVersionId, isLaterVersion, NULL_VERSION } from '../../base/core/
 import type { Versioned } from '../../metadata/records/commits.ts';
 import type { HeadChange } from '../../metadata/tables/object-table.ts';
 import { ageStartMs } from '../expiry.ts';
-import { defaultRetention, lockVerdict } from '../object-lock.ts';
+import { defaultRetention } from '../object-lock.ts';
+import { removalVerdict } from '../removal.ts';
 import { withReplication } from '../replication-rules.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
@@ -44,7 +45,8 @@ export async function nextVersion(
   const place = placeAfter(context, record, current?.record);
   const replaced = versioning === 'Suspended' ? await nullVersion(context, object, current) : undefined;
   // A lock proves that versioning is no longer suspended, even if this node has not seen that yet.
-  const isLocked = replaced !== undefined && lockVerdict(replaced.record, context.time) !== 'free';
+  const isLocked =
+    replaced !== undefined && removalVerdict(replaced.record, { cause: 'client' }, context.time) !== 'free';
   const isNull = versioning === 'Suspended' && !isLocked;
   const kept = retained(context, object, { ...versionless, ...place });
   const head = { ...replicated(context, object, kept), ...(isNull && NULL) };
@@ -169,7 +171,8 @@ export function versioningOf(context: ObjectContext, bucket: BucketRecord): Buck
   return viewed(context, bucket)?.versioning ?? bucket.versioning;
 }
 
-function viewed({ metadata }: ObjectContext, bucket: BucketRecord): BucketRecord | undefined {
+/** The bucket as the view has it now, which may be later than what the request has read. */
+export function viewed({ metadata }: ObjectContext, bucket: BucketRecord): BucketRecord | undefined {
   const record = metadata.viewedBucket(bucket.name)?.record;
   return record?.id === bucket.id ? record : undefined;
 }

@@ -16,8 +16,8 @@ import {
 } from './commit-object.ts';
 import { evaluateWriteConditions, unconditional } from '../conditions.ts';
 import { addressOf, isLive, lookUpVersion } from '../read/find-record.ts';
-import { replicaOf, versioningOf } from './next-version.ts';
-import { lockVerdict } from '../object-lock.ts';
+import { replicaOf, versioningOf, viewed } from './next-version.ts';
+import { markerRequest, removalVerdict, skippedEverywhere, type Removal } from '../removal.ts';
 import { retryCommit } from './retry-commit.ts';
 import { withdrawVersion } from './withdraw-version.ts';
 import { versionName } from '../../metadata/subjects.ts';
@@ -85,7 +85,13 @@ async function markDeleted(context: ObjectContext, request: RemoveRequest): Prom
   const decision = await decideMarker(context, request);
   if (decision.kind === 'conflict') return decision;
   if (decision.kind === 'refused') return { kind: decision.verdict };
-  const marker = { ...deleteMarker(context, request.requestId), ...replicaOf(context, request) };
+  const marker =
+    request.expiry === undefined
+      ? { ...deleteMarker(context, request.requestId), ...replicaOf(context, request) }
+      : {
+          ...deleteMarker(context, request.requestId, 'expiry'),
+          ...skippedEverywhere(viewed(context, request.bucket)),
+        };
   const note = noteOf(request);
   const target = { condition: request.expiry?.isInForce, ...request, ...(note && { note }) };
   const ending = await commitOnce(context, target, marker, decision);
@@ -93,7 +99,11 @@ async function markDeleted(context: ObjectContext, request: RemoveRequest): Prom
   return { kind: 'removed', versionId: versionName(ending.record), deleteMarker: true };
 }
 
-export function deleteMarker({ clock }: ObjectContext, requestId: string): ObjectRecord {
+export function deleteMarker(
+  { clock }: ObjectContext,
+  requestId: string,
+  cause: 'client' | 'expiry' = 'client',
+): ObjectRecord {
   const modified = new Date(clock.nowMs()).toISOString();
   return {
     v: 1,
@@ -104,7 +114,7 @@ export function deleteMarker({ clock }: ObjectContext, requestId: string): Objec
     meta: {},
     blobs: [],
     deleteMarker: true,
-    request: requestId,
+    request: markerRequest(cause, requestId),
   };
 }
 
@@ -117,7 +127,8 @@ async function decideMarker(
   const current = await context.metadata.objects.get(addressOf(request));
   if (current === undefined)
     return expiry === undefined ? evaluateCommit(conditions, current) : { kind: 'conflict' };
-  return isAnother(request, current) ? { kind: 'conflict' } : judgeFound(conditions, current);
+  const isKept = expiry !== undefined && (await verdictOn(context, request, current.record)) !== 'free';
+  return isKept || isAnother(request, current) ? { kind: 'conflict' } : judgeFound(conditions, current);
 }
 
 /** AWS: no condition holds for a delete marker. */
@@ -141,16 +152,25 @@ async function removeVersion(
   if (isAnother(request, found)) return { kind: 'conflict' };
   const decision = judgeFound(request.conditions, found);
   if (decision.kind === 'refused') return { kind: decision.verdict };
-  // The removal is conditional on this record, so it fails if a lock is added in between.
-  if (isLocked(context, request, found.record)) return { kind: 'locked' };
+  // The removal is conditional on this record, so it fails if a lock or a change is added in between.
+  const verdict = await verdictOn(context, request, found.record);
+  if (verdict !== 'free') return { kind: verdict === 'locked' ? 'locked' : 'conflict' };
   const outcome = await withdrawVersion(context, address, found, request);
   if (outcome.kind === 'conflict' && request.expiry !== undefined) return outcome;
   return outcome.kind === 'conflict' ? { kind: 'raced' } : removedVersion(found.record);
 }
 
-function isLocked({ time }: ObjectContext, request: RemoveRequest, record: ObjectRecord): boolean {
-  const verdict = lockVerdict(record, time);
-  return verdict !== 'free' && !(verdict === 'governed' && request.bypassGovernance === true);
+async function verdictOn(
+  context: ObjectContext,
+  { bucket, key, versionId, expiry, bypassGovernance }: RemoveRequest,
+  record: ObjectRecord,
+): Promise<ReturnType<typeof removalVerdict>> {
+  const claim = expiry && (await context.replicationClaims.on(viewed(context, bucket) ?? bucket));
+  const removal: Removal =
+    claim === undefined
+      ? { cause: 'client', bypassesGovernance: bypassGovernance }
+      : { cause: 'expiry', isClaimed: claim(key, record), keepsData: versionId === undefined };
+  return removalVerdict(record, removal, context.time);
 }
 
 /** Whether the record or the lifecycle rule has changed since the rule expired the object. */

@@ -6,6 +6,7 @@ import { enforceVersioning } from './bucket-condition.ts';
 import { addressOf, findRecord, findVersion, type FoundRecord } from '../read/find-record.ts';
 import { propertiesOf } from '../object-properties.ts';
 import { afterChange, withoutFutureChanges } from '../later-changes.ts';
+import { revisedMarkerRequest } from '../removal.ts';
 import { withVersionId } from './null-version-id.ts';
 import { retryCommit } from './retry-commit.ts';
 import { assert } from '../../base/core/assert.ts';
@@ -69,7 +70,7 @@ export function replaceRecord(
 
 function changed(
   stored: ObjectRecord,
-  { bucket, key, change, changedAt, requestId }: ReviseRequest,
+  { bucket, key, change, property, changedAt, requestId }: ReviseRequest,
   nowMs: number,
 ): ObjectRecord | undefined {
   const record = withoutFutureChanges(stored, { nowMs, changedAt });
@@ -89,6 +90,7 @@ function changed(
   } = record;
   const properties = change(propertiesOf(record), record);
   if (properties === undefined) return undefined;
-  const next = { ...rest, ...properties, request: requestId };
-  return { ...rest, ...afterChange({ bucket, key, record, next, nowMs, changedAt }), request: requestId };
+  const request = record.deleteMarker === true ? revisedMarkerRequest(bucket, key, record) : requestId;
+  const next = { ...rest, ...properties, request };
+  return { ...rest, ...afterChange({ bucket, key, record, next, property, nowMs, changedAt }), request };
 }

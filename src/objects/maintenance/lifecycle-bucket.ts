@@ -10,7 +10,8 @@
 //   3. Memory use is one page, regardless of how many versions a key has.
 //   4. A version that expires gets no transition, unless a lock prevents its deletion.
 //   5. No age counts from a time that a caller without the right to replicate chose (`ageStartMs`).
-//   6. An action that fails does not keep the scan from the later keys.
+//   6. A version that another site still needs gets no action (objects/removal.ts).
+//   7. An action that fails does not keep the scan from the later keys.
 
 import type { LifecycleRule } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord, LifecyclePosition } from '../../contracts/records.ts';
@@ -33,6 +34,7 @@ import {
 } from '../expiry.ts';
 import type { MultipartStore, UploadLocator } from '../multipart-store.ts';
 import { versionName, type BulkOperation, type ObjectStore, type RemoveRequest } from '../object-store.ts';
+import { removalVerdict, type ReplicationClaim } from '../removal.ts';
 import { dueTransition, hasTransitionTo, type AgedVersion } from '../transitions.ts';
 import type { MarkerDates } from './marker-dates.ts';
 import { BULK_DELETIONS_MAX } from '../../base/core/limits.ts';
@@ -56,7 +58,7 @@ export type LifecycleActionKind =
   'expired' | 'marked' | 'noncurrent' | 'markers' | 'uploads' | 'transitioned' | 'passedOver';
 
 export interface WalkParts {
-  readonly objects: Pick<ObjectStore, 'listVersions' | 'remove' | 'transition'>;
+  readonly objects: Pick<ObjectStore, 'listVersions' | 'replicationClaim' | 'remove' | 'transition'>;
   /** Absent in a preview, which leaves out uploads. */
   readonly multipart?: Pick<MultipartStore, 'listUploads' | 'listParts' | 'abort'>;
   /** Returns the current bucket record, so that removed rules stop applying. */
@@ -100,6 +102,8 @@ interface KeyState {
 }
 
 export class BucketWalk {
+  /** The number of expired versions that the scan has kept because they wait for replication. */
+  unreplicated = 0;
   readonly #parts: WalkParts;
   readonly #bucket: BucketRecord;
   readonly #throttle: ScanThrottle;
@@ -107,6 +111,7 @@ export class BucketWalk {
   /** The revision of the bucket record from which `#rules` were read. */
   #rulesRevision: number | undefined;
   #targets: readonly string[];
+  #claim: ReplicationClaim = () => true;
   readonly #line = new Limiter(AT_ONCE, Infinity);
   readonly #bulk: BulkOperation;
   readonly #deletions = new Limiter(BULK_DELETIONS_MAX, Infinity);
@@ -154,6 +159,8 @@ export class BucketWalk {
           bytesMax: PAGE_BYTES,
         });
         if (page.kind === 'no-such-bucket' || !this.#readRules()) return !this.#isStopping();
+        const { record: bucket = this.#bucket } = this.#parts.current(this.#bucket.name) ?? {};
+        this.#claim = await this.#parts.objects.replicationClaim(bucket);
         const { entries, truncated } = page.page;
         const versions = entries.flatMap((entry) => (entry.kind === 'version' ? [entry.version] : []));
         const keysBefore = this.#judgePage(versions);
@@ -214,6 +221,7 @@ export class BucketWalk {
       this.#judgeTransition(current, aged);
       return;
     }
+    if (this.#keepsForReplication(current, due)) return;
     void this.#beginDeletion(key, async () => {
       const outcome = await this.#remove({ key, expiry: { revision } });
       const kind = outcome?.versionId === undefined ? 'expired' : 'marked';
@@ -237,6 +245,10 @@ export class BucketWalk {
       this.#judgeTransition(version, aged);
       return;
     }
+    if (this.#keepsForReplication(version, due)) {
+      keyState.isBare = false;
+      return;
+    }
     const removal = this.#beginDeletion(key, async () => {
       const removed = await this.#remove({ key, versionId: versionName(record), expiry: { revision } });
       this.#count(removed === undefined ? 'passedOver' : 'noncurrent', key, due);
@@ -254,6 +266,10 @@ export class BucketWalk {
     const context = { calendar, time, targets: this.#targets };
     const due = dueTransition(this.#rules, aged, record.storageClass, context);
     if (due === undefined) return;
+    if (this.#isUnreplicated(version)) {
+      ended('passedOver', key, due.ruleId);
+      return;
+    }
     void this.#begin(key, async () => {
       const { storageClass, ruleId } = due;
       const caller = serviceCaller(this.#parts.requestId());
@@ -261,6 +277,20 @@ export class BucketWalk {
       const isDone = await objects.transition({ ...request, isInForce: this.#isInForce });
       ended(isDone ? 'transitioned' : 'passedOver', key, ruleId);
     });
+  }
+
+  /** The commit would refuse too, but such versions must not use up the rate of deletions. */
+  #keepsForReplication(version: ListedVersion, due: Due): boolean {
+    if (!this.#isUnreplicated(version)) return false;
+    this.unreplicated += 1;
+    this.#count('passedOver', version.key, due);
+    return true;
+  }
+
+  #isUnreplicated({ key, record }: ListedVersion): boolean {
+    const time = this.#admit();
+    const removal = { cause: 'expiry', isClaimed: this.#claim(key, record) } as const;
+    return time !== undefined && removalVerdict(record, removal, time) === 'unreplicated';
   }
 
   /** Called when every version of the current key has been seen. */
@@ -271,7 +301,7 @@ export class BucketWalk {
     const { key, record, revision } = keyState.marker;
     const modifiedMs = this.#ageStartMs(keyState.marker);
     const due = loneMarkerExpiry(this.#rules, { key, modifiedMs }, this.#parts.calendar);
-    if (!this.#isDue(due)) return;
+    if (!this.#isDue(due) || this.#keepsForReplication(keyState.marker, due)) return;
     this.#work.push(
       Promise.all(keyState.removals).then(async (removed) => {
         if (!removed.every(Boolean)) return;

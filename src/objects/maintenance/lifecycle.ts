@@ -12,6 +12,8 @@
 //      the trusted time begins or ends, so that it reports or deletes what is due.
 //   5. A pass continues after a key or a bucket that fails. It then throws the first failure, and is repeated
 //      once before the next day.
+//   6. While its last pass has kept expired versions for replication, a node runs only full passes, and
+//      at least one in each hour. So their number stays current, and their space returns soon.
 
 import type { BucketRecord, LifecyclePass, LifecyclePassEnd } from '../../contracts/records.ts';
 import type { Versioned } from '../../metadata/records/commits.ts';
@@ -33,6 +35,7 @@ const MS_PER_SECOND = 1000;
 /** The number of passes in a shortened debug day. */
 const DEBUG_PASSES_A_DAY = 10;
 const HOLDER_CHANCE_BYTES = 6;
+const UNREPLICATED_AGAIN_MS = 3_600_000;
 /** A transition may lower the protection of a version. */
 const STEPS = ['expiry', 'uploads', 'protection'] as const;
 
@@ -57,6 +60,8 @@ export interface LifecycleLimits {
 export interface LifecycleReport extends Readonly<Record<LifecycleActionKind, number>> {
   readonly running: boolean;
   readonly examined: number;
+  /** The expired versions that this node's last pass has kept because they wait for replication. */
+  readonly unreplicated: number;
   /** The node that held the lease most recently, as of the last check; empty if none. */
   readonly holder: string;
   /** Why expiry is suspended; empty if it is not. */
@@ -86,6 +91,7 @@ export class Lifecycle {
   readonly #completedGauge: GaugeMetric;
   #counts = { ...NOTHING };
   #examined = 0;
+  #unreplicated = 0;
   #running = false;
   /** When this node last finished a pass over all buckets, on the monotonic clock. */
   #wholePassMs = -Infinity;
@@ -126,6 +132,7 @@ export class Lifecycle {
       ...this.#counts,
       running: this.#running,
       examined: this.#examined,
+      unreplicated: this.#unreplicated,
       holder: this.#lease.record?.holder.split('.')[0] ?? '',
       held: this.#held.slice(0, HOLD_TEXT_MAX),
       completed: this.#lease.record?.ended?.at ?? '',
@@ -158,7 +165,10 @@ export class Lifecycle {
     this.#isAsked = false;
     // During a delay, new objects still become due at midnight by the clock.
     const day = utcDay(Math.max(0, isDelayed ? time.latestMs() : time.earliestMs()));
-    if (ruled.length === 0) return;
+    if (ruled.length === 0) {
+      this.#unreplicated = 0;
+      return;
+    }
     const newest = Math.max(...all.map(({ revision }) => revision));
     const plan = (ended: LifecyclePassEnd | undefined): PlannedPass | undefined =>
       this.#plan({ ended, ruled, newest, isAsked, day });
@@ -215,12 +225,15 @@ export class Lifecycle {
     if (ended.day < day || (ended.day > day && clock.monotonicMs() - this.#wholePassMs >= dayMs))
       return whole;
     const since = ended.newest;
-    return ruled.some(({ revision }) => revision > since) ? { day, newest, since } : undefined;
+    const isChanged = ruled.some(({ revision }) => revision > since);
+    if (this.#unreplicated === 0) return isChanged ? { day, newest, since } : undefined;
+    return isChanged || clock.monotonicMs() - this.#wholePassMs >= UNREPLICATED_AGAIN_MS ? whole : undefined;
   }
 
   async #walk(ruled: readonly Versioned<BucketRecord>[], pass: LifecyclePass): Promise<void> {
     const { since, reached } = pass;
     const before = { ...this.#counts };
+    let unreplicated = 0;
     for (const { record, revision } of ruled) {
       if (revision <= since || record.name < (reached?.bucket ?? '')) continue;
       const walk = new BucketWalk(this.#walkParts, record);
@@ -231,11 +244,13 @@ export class Lifecycle {
         if (this.#limits.stopping.aborted) throw error;
         this.#noteFailure(`the bucket ${bucket}`, error);
       }
+      unreplicated += walk.unreplicated;
       // The scan of a bucket ends with its uploads, so this checkpoint follows its objects.
       if (!(await this.#lease.keep(pass, { bucket, bucketId, table: 'uploads', after: '' }))) return;
     }
     await this.#lease.finish(pass);
     if (since === 0) this.#wholePassMs = this.#sources.clock.monotonicMs();
+    this.#unreplicated = unreplicated;
     const fields = Object.fromEntries(
       Object.entries(this.#counts).map(([kind, count]) => [
         kind,

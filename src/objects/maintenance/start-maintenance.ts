@@ -189,6 +189,7 @@ function replyOf(
       uploads: lifecycle.uploads,
       transitioned: lifecycle.transitioned,
       passed_over: lifecycle.passedOver,
+      unreplicated: lifecycle.unreplicated,
       holder: lifecycle.holder,
       held: lifecycle.held,
       completed: lifecycle.completed,

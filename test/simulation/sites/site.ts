@@ -143,6 +143,7 @@ export class Site {
         return { kind: 'written', sequence: 1 };
       },
     };
+    const site = { config: { name }, bucket: () => ({ siteName: name, send }) };
     return new SiteReplicator(
       {
         sites: sitesWith(name),
@@ -152,10 +153,10 @@ export class Site {
         objects,
         metadata,
         holds: this.holds,
-        site: { config: { name }, bucket: () => ({ siteName: name, send }) },
+        site,
         isDefault: true,
         bucketOf: () => this.bucket,
-        destinations: new Destinations(clock),
+        destinations: new Destinations({ site, clock, logger: silentLogger, onDescribed: async () => {} }),
         uploads: new OpenUploads({ values, prefix: name, places: 4, abort: async () => {} }),
         gate: new TransferGate(clock),
         bandwidth: new BandwidthLimit({}, clock),

@@ -459,8 +459,10 @@ describe("a client's change to a replica", () => {
     };
     await change(A, 'OFF', 10, 'public-read');
     await world.settle();
+    const [{ revised }] = await records(B);
     await change(B, 'ON', 20, 'private');
-    if (!hasTimestamps) await B.rewrite(({ revised: _revised, ...others }) => others);
+    // Release 0.2.0 kept the times that the source had sent.
+    if (!hasTimestamps) await B.rewrite((properties) => ({ ...properties, revised }));
     return { A, B, expected: await protectionAt(B) };
   }
 

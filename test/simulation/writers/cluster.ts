@@ -13,6 +13,7 @@ import { startReclaimer } from '../../../src/objects/maintenance/reclaimer.ts';
 import { ShardRepairer } from '../../../src/objects/maintenance/shard-repairer.ts';
 import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';
 import { BodyTurns } from '../../../src/objects/body-turns.ts';
+import { ReplicationClaims } from '../../../src/objects/removal.ts';
 import { KeyLocks } from '../../../src/base/platform/key-locks.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../src/base/platform/metrics.ts';
@@ -134,6 +135,7 @@ export class Cluster {
       ring,
       turns: new KeyLocks(),
       bodyTurns: new BodyTurns(clock),
+      replicationClaims: new ReplicationClaims(),
       time: timeOf(clock),
       erasureCode: createErasureCode,
       holds: metadata.leases.holds,

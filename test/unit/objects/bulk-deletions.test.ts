@@ -166,7 +166,11 @@ function scan(clock, actions, keys, objects) {
   const bucket = someBucket('logs', { settings: { lifecycle: { Rules } } });
   const entries = keys.map((key) => ({ kind: 'version', version: { key, record: OLD_RECORD } }));
   const parts = {
-    objects: { listVersions: async () => ({ page: { entries } }), ...objects },
+    objects: {
+      listVersions: async () => ({ page: { entries } }),
+      replicationClaim: async () => () => false,
+      ...objects,
+    },
     current: () => ({ record: bucket, revision: 1 }),
     targets: () => ['GLACIER_IR'],
     calendar: AWS_CALENDAR,

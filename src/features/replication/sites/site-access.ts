@@ -22,7 +22,12 @@ export type Route =
   /** `bucket` is the name of the destination bucket at the site. */
   | { readonly kind: 'allowed'; readonly siteName: string; readonly bucket: string }
   /** `siteName` may name a site that does not exist, or be empty. `reason` gives the cause and the remedy. */
-  | { readonly kind: 'refused'; readonly siteName: string; readonly reason: string };
+  | {
+      readonly kind: 'refused';
+      readonly cause: 'no-site' | 'site-access' | 'version';
+      readonly siteName: string;
+      readonly reason: string;
+    };
 
 export type RoutedVersion = Pick<ObjectRecord, 'acl' | 'kms' | 'deleteMarker'>;
 
@@ -46,15 +51,14 @@ export class SiteAccess {
     const to = destinationOf(Destination.Bucket);
     if (site === undefined || to === undefined) {
       const reason = `${Destination.Bucket} names no existing site. Add the site, or change the rule.`;
-      return { kind: 'refused', siteName, reason };
+      return { kind: 'refused', cause: 'no-site', siteName, reason };
     }
-    const reason =
-      typeof site.config === 'string'
-        ? site.config
-        : (refusalOf(site, bucket, bucket.account) ?? (version && unreadable(bucket, version)));
+    const denial = typeof site.config === 'string' ? site.config : refusalOf(site, bucket, bucket.account);
+    if (denial !== undefined) return { kind: 'refused', cause: 'site-access', siteName, reason: denial };
+    const reason = version && unreadable(bucket, version);
     return reason === undefined
       ? { kind: 'allowed', siteName, bucket: to.bucket }
-      : { kind: 'refused', siteName, reason };
+      : { kind: 'refused', cause: 'version', siteName, reason };
   }
 
   /**

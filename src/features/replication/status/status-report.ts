@@ -5,10 +5,12 @@
 //   2. A reply of the leader that is not exact, or is given during a verification, never has 0 waiting keys.
 //   3. Until a scan has counted every record, no count falls below the last complete one, of whichever
 //      leader.
+//   4. A site has 0 waiting keys only if its store has just confirmed that it has the same buckets.
 
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import type { MetadataStore } from '../../../metadata/metadata-store.ts';
+import { settledWithin } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { CopyEnding } from '../copy-version.ts';
 import type { LeaderTerm } from '../leader-term.ts';
@@ -19,6 +21,8 @@ import { ReplicationMetrics } from './replication-metrics.ts';
 import type { SavedCounts } from './saved-counts.ts';
 
 const PROBLEM_LENGTH_MAX = 1024;
+/** Callers wait 10 s for the reply. A longer confirmation goes on, and a later request joins it. */
+const CONFIRM_WAIT_MS = 5_000;
 
 type Reply = ReplyOf<'AdminReplication'>;
 type Summary = NonNullable<Reply['last_report']>;
@@ -94,14 +98,47 @@ export class StatusReport {
   }
 
   async #leaderStatus(term: LeaderTerm): Promise<Omit<Reply, 'copied' | 'copied_bytes' | 'refused'>> {
-    const exact = await term.catchUp();
+    const sites = await this.#parts.sites.refresh();
+    const isCounted = await term.catchUp();
+    const unconfirmed = await this.#confirm(term, sites);
+    // A verification that ends after the count may have found failures.
+    await term.refresh();
+    const wasVerifying = term.isVerifying;
+    const exact = isCounted && (await term.catchUp());
     const counts = this.#countsOf(term);
-    for (const { config } of await this.#parts.sites.refresh())
-      if (!counts.has(config.name)) counts.set(config.name, noCounts());
-    const verifying = term.isVerifying;
-    const summary = summaryOf(counts, exact && !verifying, (site) => term.problemOf(site));
+    for (const { config } of sites) if (!counts.has(config.name)) counts.set(config.name, noCounts());
+    for (const name of unconfirmed.keys()) mergeCounts(counts, new Map([[name, ONE_KEY]]), Math.max);
+    const verifying = wasVerifying || term.isVerifying;
+    const summary = summaryOf(
+      counts,
+      exact && !verifying,
+      (site) => unconfirmed.get(site) ?? term.problemOf(site),
+    );
     const problem = summary.by_site.find((site) => site.problem !== '')?.problem ?? '';
     return { state: stateOf(term), ...summary, exact, verifying, problem };
+  }
+
+  /**
+   * Returns the sites that are not confirmed, each with the reason if it was asked. A site with a backlog is
+   * not, so that an outage does not delay the reply.
+   */
+  async #confirm(
+    term: LeaderTerm,
+    sites: readonly RemoteSite[],
+  ): Promise<ReadonlyMap<string, string | undefined>> {
+    const counts = term.inventory.totals();
+    const unconfirmed = new Map<string, string | undefined>();
+    const confirm = async (site: RemoteSite): Promise<void> => {
+      const { name } = site.config;
+      const hasBacklog = (counts.get(name)?.pendingKeys ?? 0) > 0;
+      unconfirmed.set(name, hasBacklog ? undefined : `${name} has not answered in time`);
+      if (hasBacklog) return;
+      const problem = await term.confirm(site);
+      if (problem === undefined) unconfirmed.delete(name);
+      else unconfirmed.set(name, problem);
+    };
+    await settledWithin(this.#parts.clock, CONFIRM_WAIT_MS, Promise.all(sites.map(confirm)));
+    return new Map(unconfirmed);
   }
 
   async #followerStatus(): Promise<Omit<Reply, 'copied' | 'copied_bytes' | 'refused'>> {

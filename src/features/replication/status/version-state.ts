@@ -4,8 +4,9 @@ import type { ReplicationRule } from '../../../contracts/bucket-settings.ts';
 import type { BucketRecord, CopyRecord } from '../../../contracts/records.ts';
 import { destinationOf } from '../../../contracts/replica.ts';
 import type { ListedVersion } from '../../../metadata/view/version-listing.ts';
-import { pendingFor, type PendingWork } from '../../../objects/copy-state.ts';
+import { hasUnsentChange, pendingFor, type PendingWork } from '../../../objects/copy-state.ts';
 import { ruleMatches } from '../../../objects/expiry.ts';
+import { isLocalMarker } from '../../../objects/removal.ts';
 import { replicationRules } from '../../../objects/replication-rules.ts';
 import type { ReplicationSites } from '../sites/replication-sites.ts';
 
@@ -21,6 +22,10 @@ export const EXCLUSIONS = {
   'rule-disabled': 'the rule is disabled',
   superseded: 'the destination orders versions by arrival and already has a newer one',
   'unknown-origin': 'the replica may have come from the destination; verify --refill sends it',
+  'replica-change':
+    'a client has changed the tags, ACL or lock of the replica; the rule needs ReplicaModifications',
+  'possible-expiry':
+    'a lifecycle rule may have written the delete marker under release 0.7.0 or earlier; if a client did, delete the key again',
 } as const;
 
 export type Exclusion = keyof typeof EXCLUSIONS;
@@ -42,10 +47,10 @@ export function statesOf(
   const chosen = replicationRules(bucket, key, record);
   const states: VersionState[] = [];
   for (const rule of chosen) {
-    const pendingWork = pendingFor(record, rule, chosen);
+    const pendingWork = pendingFor(bucket, record, rule, chosen);
     const verdict =
       pendingWork === undefined
-        ? settled(record, copyFor(sites, bucket, rule, record), chosen)
+        ? settled(record, rule, copyFor(sites, bucket, rule, record), chosen)
         : pending(record, pendingWork);
     if (verdict === undefined) continue;
     const route = sites.route(bucket, rule, record);
@@ -56,6 +61,19 @@ export function statesOf(
       ...(isRefused ? excluded('no-access', route.reason) : verdict),
     });
   }
+  return isLocalMarker(bucket, key, record)
+    ? []
+    : [...states, ...statesLeftOut(sites, bucket, { key, record }, chosen)];
+}
+
+/** The states at the destinations that none of the `chosen` rules names. */
+function statesLeftOut(
+  sites: Pick<ReplicationSites, 'route'>,
+  bucket: BucketRecord,
+  { key, record }: Version,
+  chosen: readonly ReplicationRule[],
+): readonly VersionState[] {
+  const states: VersionState[] = [];
   const destinations = new Set(chosen.map(({ Destination }) => Destination.Bucket));
   for (const rule of bucket.settings?.replication?.Rules ?? []) {
     if (destinations.has(rule.Destination.Bucket)) continue;
@@ -76,15 +94,21 @@ function pending({ size, modified, revised = {} }: Version['record'], pendingWor
 /** The rule selects the version, and nothing is left to send. */
 function settled(
   record: Version['record'],
+  rule: ReplicationRule,
   copy: CopyRecord | undefined,
   chosen: readonly ReplicationRule[],
 ): Verdict | undefined {
-  if (copy?.state === 'SKIPPED')
-    return excluded(copy.reason === 'Superseded' ? 'superseded' : 'unknown-origin');
+  if (hasUnsentChange(record, rule)) return excluded('replica-change');
+  if (copy?.state === 'SKIPPED') return skipped(copy);
   // A record of an earlier release does not name its only destination.
   const state = copy?.state ?? (chosen.length === 1 ? unnamedState(record) : undefined);
   if (state === 'FAILED') return failed(record, copy?.reason);
   return state !== undefined || record.replication === 'REPLICA' ? undefined : excluded('existing-object');
+}
+
+function skipped({ reason }: CopyRecord): Verdict {
+  if (reason === 'Superseded') return excluded('superseded');
+  return excluded(reason === 'PossibleExpiry' ? 'possible-expiry' : 'unknown-origin');
 }
 
 function unnamedState({ replication, copies }: Version['record']): Version['record']['replication'] {
@@ -118,9 +142,16 @@ function leftOut(
   if (!ruleMatches(rule, deleteMarker === true ? { key } : { key, size, ...(tags && { tags }) }))
     return undefined;
   if ((copy?.state ?? unnamedState(record)) === 'COMPLETED') return undefined;
-  if (rule.Status !== 'Enabled')
-    return record.replication === 'REPLICA' ? undefined : excluded('rule-disabled');
-  return excluded(deleteMarker === true ? 'delete-marker' : 'sse-kms');
+  if (rule.Status === 'Enabled') return excluded(deleteMarker === true ? 'delete-marker' : 'sse-kms');
+  return isUnchangedReplica(record, rule, copy) ? undefined : excluded('rule-disabled');
+}
+
+function isUnchangedReplica(
+  record: Version['record'],
+  rule: ReplicationRule,
+  copy: CopyRecord | undefined,
+): boolean {
+  return record.replication === 'REPLICA' && copy?.state !== 'CHANGED' && !hasUnsentChange(record, rule);
 }
 
 function excluded(exclusion: Exclusion, reason: string = EXCLUSIONS[exclusion]): Verdict {

@@ -11,7 +11,7 @@ import { LRUCache } from 'lru-cache';
 import type { BucketRecord } from '../../../contracts/records.ts';
 import { CONCURRENT_DELETIONS_MAX } from '../../../base/core/limits.ts';
 import { serviceCaller } from '../../../contracts/event-caller.ts';
-import { lockVerdict } from '../../../objects/object-lock.ts';
+import { removalVerdict } from '../../../objects/removal.ts';
 import { versionName } from '../../../objects/object-store.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
 import type { ServiceParts } from '../../../s3/service/handler.ts';
@@ -75,7 +75,7 @@ export class BucketEmptier {
       // The store recognizes a retried commit by its request id, so each deletion needs its own.
       const id = `${requestId}-${(this.#deletions += 1)}`;
       const request = { bucket, key, versionId: versionName(record), conditions: {}, requestId: id, caller };
-      const isFree = lockVerdict(record, time) === 'free';
+      const isFree = removalVerdict(record, { cause: 'client' }, time) === 'free';
       const { kind } = isFree ? await objects.remove(request) : { kind: 'locked' };
       if (kind === 'removed') emptied.removed += 1;
       else kept.add(key);

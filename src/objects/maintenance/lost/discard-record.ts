@@ -1,5 +1,5 @@
 // Removes one record whose bytes are lost. Retention, legal holds and snapshot locks do not apply, because
-// the bytes that they protect are gone.
+// the bytes that they protect are gone (objects/removal.ts).
 //
 // Invariants:
 //   1. Every commit expects the revision that was found to be lost, so a later write is never removed.
@@ -15,6 +15,7 @@ import { REVISED } from '../../../metadata/records/event-note.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
 import { versionName } from '../../../metadata/subjects.ts';
 import type { Random } from '../../../base/platform/random.ts';
+import { skippedEverywhere } from '../../removal.ts';
 import { isLive } from '../../read/find-record.ts';
 
 const CONFLICT = { kind: 'conflict' } as const;
@@ -104,12 +105,9 @@ function markerAfter(
 ): ObjectRecord {
   const { older, lost, bucket } = key;
   const timeMs = older.versionId === undefined ? Date.parse(older.modified) - 1 : 0;
-  const destinations =
-    bucket?.settings?.replication?.Rules.map(({ Destination }) => Destination.Bucket) ?? [];
-  const skipped = { state: 'SKIPPED', reason: 'Superseded' } as const;
   return {
     v: 1,
-    // Without random bytes, the id is below that of a version with the same stamp.
+    // Without random bytes, the id is below that of a version with the same stamp, and shows the cause.
     versionId: composeVersionId(timeMs, new Uint8Array(0), older.versionId),
     deleteMarker: true,
     size: 0,
@@ -119,7 +117,7 @@ function markerAfter(
     headers: {},
     meta: {},
     blobs: [],
-    ...(destinations.length > 0 && { copies: Object.fromEntries(destinations.map((arn) => [arn, skipped])) }),
+    ...skippedEverywhere(bucket),
     request: random.bytes(REQUEST_ID_BYTES).toString('hex').toUpperCase(),
   };
 }

@@ -31,7 +31,10 @@ export const aclOperations = (parts: ServiceParts) => ({
       const owner = record.acl?.owner ?? bucket.account;
       const acl = requiredAcl(parts, bucket, request, { of: 'object', owner, bucketOwner: bucket.account });
       if (acl === undefined) return versionFieldOf(record, bucket, request.VersionId);
-      return reviseVersion(parts, call, { request, action, bucket }, (now) => ({ ...now, acl }));
+      return reviseVersion(parts, call, { request, action, bucket, property: 'acl' }, (now) => ({
+        ...now,
+        acl,
+      }));
     },
   }),
 });

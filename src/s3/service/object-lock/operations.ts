@@ -47,7 +47,7 @@ export const objectLockOperations = (parts: ServiceParts) => ({
         earliestRetentionMs(parts, request.ReplicaModified),
       );
       const bypass = await bypassesGovernance(parts, call, bucket, request);
-      await reviseVersion(parts, call, { request, action, bucket }, (now, version) => {
+      await reviseVersion(parts, call, { request, action, bucket, property: 'retention' }, (now, version) => {
         if (!mayRetain(version, retention, { time: parts.time, bypass }))
           return isSupersededReplicaChange(now, retention, request) ? now : undefined;
         const { retention: _replaced, ...others } = now;
@@ -64,7 +64,10 @@ export const objectLockOperations = (parts: ServiceParts) => ({
       const action = 's3:PutObjectLegalHold';
       const bucket = await authorizeLockedBucket(parts, call, request, action);
       const { Status: legalHold } = request.LegalHold;
-      await reviseVersion(parts, call, { request, action, bucket }, (now) => ({ ...now, legalHold }));
+      await reviseVersion(parts, call, { request, action, bucket, property: 'legalHold' }, (now) => ({
+        ...now,
+        legalHold,
+      }));
       return {};
     },
   }),

@@ -1,7 +1,7 @@
 // Reads the record of one stored version, or changes its tags, ACL or lock without rewriting its data.
 
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
-import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
+import type { BucketRecord, ObjectRecord, RevisedProperty } from '../../../contracts/records.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import type { ReviseRequest } from '../../../objects/object-store.ts';
 import { authorizeBucket } from '../access/access.ts';
@@ -46,13 +46,20 @@ export async function findVersion(
 export async function reviseVersion(
   parts: ServiceParts,
   call: OperationCall,
-  { request, action, bucket: authorized }: ObjectTarget,
+  { request, action, bucket: authorized, property }: ObjectTarget & { readonly property: RevisedProperty },
   change: ReviseRequest['change'],
 ): Promise<{ VersionId?: string }> {
   requireKey(request.Key);
   const version = versionOf(request.VersionId);
   const bucket = authorized ?? (await authorizeBucket(parts, call, request, action));
-  const revision = { bucket, key: request.Key, ...version, change, requestId: call.context.requestId };
+  const revision = {
+    bucket,
+    key: request.Key,
+    ...version,
+    change,
+    property,
+    requestId: call.context.requestId,
+  };
   const changedAt = await changeOfReplica(parts, call, request);
   const outcome = await parts.objects.revise(changedAt === undefined ? revision : { ...revision, changedAt });
   if (outcome.kind === 'conflict') throw new S3Error('OperationAborted');

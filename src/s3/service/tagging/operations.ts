@@ -34,11 +34,11 @@ export const taggingOperations = (parts: ServiceParts) => ({
     },
     PutObjectTagging: (request, call) => {
       const tags = checkedTags(request.Tagging.TagSet);
-      const target = { request, action: 's3:PutObjectTagging' };
+      const target = { request, action: 's3:PutObjectTagging', property: 'tags' } as const;
       return reviseVersion(parts, call, target, (now) => ({ ...now, tags }));
     },
     DeleteObjectTagging: (request, call) => {
-      const target = { request, action: 's3:DeleteObjectTagging' };
+      const target = { request, action: 's3:DeleteObjectTagging', property: 'tags' } as const;
       return reviseVersion(parts, call, target, ({ tags: _tags, ...rest }) => rest);
     },
   }),

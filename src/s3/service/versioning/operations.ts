@@ -2,7 +2,11 @@
 // cannot be suspended while the bucket has Object Lock or a replication configuration.
 
 import type { BucketRecord } from '../../../contracts/records.ts';
-import { BUCKET_CREATED_HEADER, BUCKET_ID_HEADER } from '../../../contracts/replica.ts';
+import {
+  BUCKET_CREATED_HEADER,
+  BUCKET_ID_HEADER,
+  METADATA_EPOCH_HEADER,
+} from '../../../contracts/replica.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import { authorizeCurrentBucket } from '../access/access.ts';
 import { changeBucket, onBucket } from '../bucket-settings.ts';
@@ -33,7 +37,11 @@ export const versioningOperations = (parts: ServiceParts) => ({
     const { versioning, id, created } = bucket;
     return {
       result: versioning === undefined ? {} : { Status: versioning },
-      headers: { [BUCKET_ID_HEADER]: id, [BUCKET_CREATED_HEADER]: created },
+      headers: {
+        [BUCKET_ID_HEADER]: id,
+        [BUCKET_CREATED_HEADER]: created,
+        [METADATA_EPOCH_HEADER]: parts.sessions.metadataEpoch || 'first',
+      },
     };
   }),
 });

@@ -121,11 +121,15 @@ type Counts = Pick<
   'waiting_keys' | 'waiting_bytes' | 'oldest' | 'pending_versions' | 'failed_versions' | 'excluded'
 >;
 
-/** Whether every version that matches a rule is known to be at its destination, at one site or at all. */
+/**
+ * Whether every version that matches a rule is known to be at its destination, at one site or at all. A
+ * marker that a lifecycle rule may have written is listed, but never counts as missing.
+ */
 export function isCaughtUp(status: Status, site?: string): boolean {
   const counts = site === undefined ? status : status.by_site?.find((one) => one.site === site);
   if (counts === undefined || status.exact !== true || status.verifying === true) return false;
-  return counts.waiting_keys === 0 && counts.failed_versions === 0 && counts.excluded_versions === 0;
+  const tolerated = counts.excluded?.['possible-expiry'] ?? 0;
+  return counts.waiting_keys === 0 && counts.failed_versions === 0 && counts.excluded_versions === tolerated;
 }
 
 export function statusLines(status: Status): readonly string[] {
@@ -169,7 +173,7 @@ function headOf(status: Status): readonly string[] {
  * PredastoreReplicationExcludes reports; the others are usually intended.
  */
 function needsOperator({ failed_versions: failed = 0, excluded = {} }: Status): boolean {
-  return failed > 0 || ['no-access', 'sse-kms', 'sse-c'].some((cause) => cause in excluded);
+  return failed > 0 || ['no-access', 'sse-kms', 'sse-c', 'replica-change'].some((cause) => cause in excluded);
 }
 
 function countsOf(counts: Counts): readonly string[] {

@@ -107,6 +107,8 @@ const CASES = Object.entries({
     ['replication-paused', { first: { replication: undefined }, ofEarlierRelease: { state: 'paused' } }],
     ['replication-behind', site({ oldest: inDays(-1) })],
     ['replication-excluded', site({ excluded: { 'sse-c': 1 } })],
+    ['replication-excluded', site({ excluded: { 'replica-change': 1 } })],
+    ['expiry-awaits-replication', { work: { lifecycle: { unreplicated: 2 } } }],
     ['webhook-behind', webhook(-1)],
   ],
   unknown: [

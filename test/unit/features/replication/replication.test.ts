@@ -7,6 +7,7 @@ import { planParts } from '../../../../src/features/replication/part-plan.ts';
 import { BandwidthLimit } from '../../../../src/features/replication/bandwidth-limit.ts';
 import { TransferGate } from '../../../../src/features/replication/transfer-gate.ts';
 import { pendingFor, withCopy } from '../../../../src/objects/copy-state.ts';
+import { someBucket } from '../../../support/sample-records.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 
 const MIB = 1024 * 1024;
@@ -174,32 +175,37 @@ describe('the replication status of a version', () => {
 
   test('a destination that has the version has no pending work', () => {
     const rules = [near];
-    expect(pendingFor({ replication: 'PENDING' }, near, rules)).toBe('bytes');
+    expect(pendingFor(someBucket('photos'), { replication: 'PENDING' }, near, rules)).toBe('bytes');
     const done = withCopy({ replication: 'PENDING', tags: { a: 'b' } }, near, { state: 'COMPLETED' }, rules);
     expect(done).toMatchObject({ replication: 'COMPLETED', tags: { a: 'b' } });
-    expect(pendingFor(done, near, rules)).toBeUndefined();
+    expect(pendingFor(someBucket('photos'), done, near, rules)).toBeUndefined();
   });
 
   test('with several destinations it is pending until all have it, and failed if one refused it', () => {
     const rules = [near, far];
     const half = withCopy({ replication: 'PENDING' }, near, { state: 'FAILED' }, rules);
     expect(half.replication).toBe('PENDING');
-    expect([near, far].map((rule) => pendingFor(half, rule, rules))).toEqual([undefined, 'bytes']);
+    expect([near, far].map((rule) => pendingFor(someBucket('photos'), half, rule, rules))).toEqual([
+      undefined,
+      'bytes',
+    ]);
     expect(withCopy(half, far, { state: 'COMPLETED' }, rules).replication).toBe('FAILED');
   });
 
   test('a destination that is added later gets existing versions only if its rule says so', () => {
     const later = ruleTo('far', { ExistingObjectReplication: { Status: 'Enabled' } });
-    expect(pendingFor({ replication: 'COMPLETED' }, far, [near, far])).toBeUndefined();
-    expect(pendingFor({ replication: 'COMPLETED' }, later, [near, later])).toBe('bytes');
+    expect(pendingFor(someBucket('photos'), { replication: 'COMPLETED' }, far, [near, far])).toBeUndefined();
+    expect(pendingFor(someBucket('photos'), { replication: 'COMPLETED' }, later, [near, later])).toBe(
+      'bytes',
+    );
     const sent = withCopy({ replication: 'COMPLETED' }, later, { state: 'COMPLETED' }, [near, later]);
-    expect(pendingFor(sent, later, [near, later])).toBeUndefined();
+    expect(pendingFor(someBucket('photos'), sent, later, [near, later])).toBeUndefined();
   });
 
   test('a replica is forwarded once, and stays a replica', () => {
     const back = ruleTo('near', { ExistingObjectReplication: { Status: 'Enabled' } });
     const sent = withCopy({ replication: 'REPLICA' }, back, { state: 'COMPLETED' }, [back]);
     expect(sent.replication).toBe('REPLICA');
-    expect(pendingFor(sent, back, [back])).toBeUndefined();
+    expect(pendingFor(someBucket('photos'), sent, back, [back])).toBeUndefined();
   });
 });

@@ -310,7 +310,7 @@ test('the marker in the place of a lost version is not replicated', async () => 
   await discard({ bucket: Bucket });
   const marker = await recordOf(Bucket, 'key');
   expect(marker.deleteMarker).toBe(true);
-  expect(pendingFor(marker, rule, [rule])).toBeUndefined();
+  expect(pendingFor(record, marker, rule, [rule])).toBeUndefined();
 });
 
 test('a lost version is discarded under Object Lock, and no longer counts towards the usage', async () => {

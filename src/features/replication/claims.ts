@@ -1,0 +1,46 @@
+// Tells lifecycle rules which versions another site may still need (objects/removal.ts). Every node answers
+// from the records, whether or not it replicates.
+//
+// A version is claimed while it is pending or failed for a site that exists, and while its destination is
+// being verified. One that is left out on purpose is not.
+
+import type { Clock } from '../../base/platform/clock.ts';
+import type { BucketRecord } from '../../contracts/records.ts';
+import type { ReplicationClaim } from '../../objects/removal.ts';
+import { replicationRules } from '../../objects/replication-rules.ts';
+import { covers, type Controls, type Verification } from './controls.ts';
+import type { ReplicationSites } from './sites/replication-sites.ts';
+import { statesOf } from './status/version-state.ts';
+
+/** Each deletion asks, and a read takes several requests. */
+const CACHE_MS = 1_000;
+
+export interface ClaimParts {
+  readonly sites: Pick<ReplicationSites, 'route'>;
+  readonly controls: Pick<Controls, 'unfinishedVerifications'>;
+  readonly clock: Clock;
+}
+
+export function claimsOf({
+  sites,
+  controls,
+  clock,
+}: ClaimParts): (bucket: BucketRecord) => Promise<ReplicationClaim> {
+  let cached: { readonly atMs: number; readonly read: Promise<readonly Verification[]> } | undefined;
+  return async (bucket) => {
+    if (cached === undefined || clock.monotonicMs() - cached.atMs >= CACHE_MS)
+      cached = { atMs: clock.monotonicMs(), read: controls.unfinishedVerifications() };
+    const verifications = await cached.read;
+    return (key, record) => {
+      const states = statesOf(sites, bucket, { key, record });
+      return replicationRules(bucket, key, record).some((rule) => {
+        const route = sites.route(bucket, rule, record);
+        const state = states.find((one) => one.rule === rule);
+        // Access to a site may have been withdrawn by mistake, or its secret may be unreadable for now.
+        if (route.kind === 'refused' && route.cause !== 'site-access') return false;
+        if (state !== undefined) return state.state !== 'excluded' || state.exclusion === 'no-access';
+        return verifications.some((one) => covers(one, route.siteName, bucket.name));
+      });
+    };
+  };
+}

@@ -1,0 +1,96 @@
+// Decides which of a version's tags, ACL, retention and legal hold a destination needs, and which values and
+// times it gets. send-changes.ts sends them.
+
+import type { RevisedProperty } from '../../contracts/records.ts';
+import { hasDisabledAcl, hasUnsentChange, takesReplicas } from '../../objects/copy-state.ts';
+import { isRecordedAsComplete, type AddressedVersion, type CopyParts } from './version-to-copy.ts';
+
+type Version = AddressedVersion['record'];
+
+export interface OutdatedProperties {
+  readonly names: readonly RevisedProperty[];
+  /** They are sent only in case the destination has lost them. */
+  readonly isVerification: boolean;
+}
+
+/** For a destination that has the bytes. */
+export function outdatedProperties(
+  parts: Pick<CopyParts, 'clock'>,
+  version: AddressedVersion,
+  mayBeOrigin: boolean,
+): OutdatedProperties {
+  const { bucket, record, pendingWork, copy, isCurrent } = version;
+  const isUntouchedOrigin = mayBeOrigin && pendingWork === undefined && copy === undefined;
+  const isVerification = isRecordedAsComplete(version) || isUntouchedOrigin;
+  // A store without versions no longer has a noncurrent version.
+  if (copy?.version === '' && !isCurrent) return { names: [], isVerification };
+  const names = isVerification ? verifiedProperties(parts, version) : changedProperties(version, mayBeOrigin);
+  // The settings of this bucket must not change the ACL of the original.
+  const omitsAcl = mayBeOrigin && hasDisabledAcl(bucket, record);
+  return { names: omitsAcl ? names.filter((name) => name !== 'acl') : names, isVerification };
+}
+
+function changedProperties(version: AddressedVersion, mayBeOrigin: boolean): readonly RevisedProperty[] {
+  const { bucket, record, rule, pendingWork, copy } = version;
+  if (!mayBeOrigin)
+    return pendingWork === 'changes' && !hasDisabledAcl(bucket, record)
+      ? revisedProperties(record)
+      : unsentProperties(record);
+  const isUnfinished = copy?.state === 'FAILED' || copy?.state === 'PENDING';
+  const isChanged = pendingWork === 'changes' || hasUnsentChange(record, rule);
+  return isUnfinished || (isChanged && takesReplicas(rule)) ? revisedProperties(record) : [];
+}
+
+/**
+ * A destination that was restored from a backup may lack later changes. Another Predastore recognizes an
+ * outdated one by its time. Of the locks, only those in force are sent again.
+ */
+function verifiedProperties(
+  parts: Pick<CopyParts, 'clock'>,
+  { bucket, record, destination, rule, isRefill }: AddressedVersion,
+): readonly RevisedProperty[] {
+  const sendsChanges = record.replication !== 'REPLICA' || isRefill === true || takesReplicas(rule);
+  if (!sendsChanges || destination.store !== 'predastore') return [];
+  const names: RevisedProperty[] = ['tags', 'acl'];
+  if (record.legalHold === 'ON') names.push('legalHold');
+  if (record.retention !== undefined && !hasExpired(parts, record)) names.push('retention');
+  return names.filter(
+    (name) => record.revised?.[name] !== undefined || (name === 'acl' && hasDisabledAcl(bucket, record)),
+  );
+}
+
+function revisedProperties({ revised = {} }: Version): readonly RevisedProperty[] {
+  return Object.keys(revised) as RevisedProperty[];
+}
+
+/** For a destination that has just got the bytes. An ACL is never sent with them. */
+export function unsentProperties(record: Version): readonly RevisedProperty[] {
+  const revised = revisedProperties(record);
+  return record.acl === undefined || revised.includes('acl') ? revised : [...revised, 'acl'];
+}
+
+/**
+ * A disabled ACL is sent as a private one. It is dated just after the stored ACL, so it replaces that, and no
+ * later change at the destination.
+ *
+ * A verification dates tags and ACL just before their change. Release 0.2.0 gave a client's change of a
+ * replica no time of its own, and that change must win the tie.
+ */
+export function propertiesToSend({ bucket, record }: AddressedVersion, isVerification: boolean): Version {
+  const revised = { ...record.revised };
+  for (const name of isVerification ? (['tags', 'acl'] as const) : []) {
+    const time = revised[name];
+    if (time !== undefined) revised[name] = shifted(time, -1);
+  }
+  if (!hasDisabledAcl(bucket, record)) return { ...record, revised };
+  const { acl: _disabled, ...others } = record;
+  return { ...others, revised: { ...revised, acl: shifted(record.revised?.acl ?? record.modified, 1) } };
+}
+
+function shifted(time: string, byMs: number): string {
+  return new Date(Date.parse(time) + byMs).toISOString();
+}
+
+export function hasExpired({ clock }: Pick<CopyParts, 'clock'>, { retention }: Version): boolean {
+  return retention !== undefined && Date.parse(retention.until) <= clock.nowMs();
+}
