@@ -2,7 +2,7 @@
 //
 // A release writes only what its predecessor can read until `predastore upgrade finalize` stores its version
 // in the metadata. A new cluster stores it at its first start. A cluster without a stored version has that of
-// its oldest member: 3 for 4a6b62f, and 2 for the releases before it.
+// its oldest member: 3 for release 0.3.0, and 2 for the releases before it.
 
 import { PredastoreError } from '../base/core/errors.ts';
 import type { NodeId } from '../base/core/ids.ts';
@@ -18,8 +18,8 @@ export const VERSION_5 = 5;
 export const CLUSTER_VERSION = 5;
 
 /**
- * What a node of version 3 announces in its member record. 4a6b62f turns a feature off while a member lacks
- * its name, so later releases announce them all as well.
+ * What a node of version 3 announces in its member record. Release 0.3.0 turns a feature off while a member
+ * lacks its name, so later releases announce them all as well.
  */
 export const VERSION_3_CAPABILITIES: readonly string[] = [
   'fast-reads',
@@ -46,7 +46,7 @@ const REMOVAL = 'or remove a lost one with predastore node remove --force';
 export interface VersionRecord {
   readonly v: 1;
   readonly version: number;
-  /** When an operator first stored a version. A new cluster has none, and ef35711 stored none. */
+  /** When an operator first stored a version. A new cluster has none, and release 0.4.0 stored none. */
   readonly finalizedMs?: number;
 }
 
@@ -85,7 +85,7 @@ export function missingCapabilities(
   return `${releaseOn(outdated)} does not support this feature. Upgrade every node, ${REMOVAL}.`;
 }
 
-/** A node of ef35711 would report a relabelled blob as remaining until it starts again. */
+/** A node of release 0.4.0 would report a relabelled blob as remaining until it starts again. */
 export function mayRelabel(members: Members): boolean {
   return missingCapabilities(members, [RELABEL_CAPABILITY]) === undefined;
 }

@@ -95,7 +95,7 @@ export function namesProvider(
   );
 }
 
-/** A principal or condition key of the statement that 4a6b62f would misread. */
+/** A principal or condition key of the statement that release 0.3.0 would misread. */
 export function newSpellingIn({ providers, conditions }: TrustStatement): string | undefined {
   const isNewKey = (key: string): boolean =>
     key === AUTHORIZED_BY_IDP_KEY || key.includes('/:') || key.endsWith(`:${GOOGLE_ORGANIZATION}`);

@@ -42,8 +42,8 @@ export function assumedRecord(
 }
 
 /**
- * The role's present limit also applies. 4a6b62f stored keys without an expiry. Their age counts from the
- * finalization of the upgrade, so the result is Infinity until then.
+ * The role's present limit also applies. Release 0.3.0 stored keys without an expiry. Their age counts from
+ * the finalization of the upgrade, so the result is Infinity until then.
  */
 export function roleKeyExpiryMs(
   { created, expires }: Pick<AccessKeyRecord, 'created' | 'expires'>,

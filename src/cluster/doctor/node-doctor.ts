@@ -70,7 +70,7 @@ async function checkNode(sources: DoctorSources, machine: MachineChecks, nowMs: 
   return worstFirst([...all, ...uploads]).slice(0, CHECKS_MAX);
 }
 
-/** `predastore init` sets the value. Other clusters accept what 4a6b62f did until they set one. */
+/** `predastore init` sets the value. Other clusters accept what release 0.3.0 did until they set one. */
 function checkEventTargets({ settings, members, webhooks }: DoctorSources): readonly Check[] {
   const isChosen = settings.config.s3.validateNotifications !== undefined;
   if (isChosen || !members.isFinalized || webhooks.list().length === 0) return [];

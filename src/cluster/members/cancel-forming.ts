@@ -4,7 +4,7 @@
 //   1. The step is cancelled only while the metadata has not moved, so the old store has every record.
 //   2. The record is written last. Until then, a start repeats the step.
 //   3. The record keeps `carriedFrom`, because one without it never replaces one with it (cluster-layout.ts).
-//   4. Only a finalized cluster gets such a record, because 4a6b62f would set the only metadata aside.
+//   4. Only a finalized cluster gets such a record, because release 0.3.0 would set the only metadata aside.
 
 import { readdir, rename, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';

@@ -21,7 +21,7 @@ export interface WebhookSource {
   /** Answers from the local view, which has passed the barrier of the request. */
   readonly webhooks: { arnsFor(account: string): readonly string[] };
   readonly isFinalized: () => boolean;
-  /** `[s3] validate_notifications`. Without it nothing is refused, as in 4a6b62f. */
+  /** `[s3] validate_notifications`. Without it nothing is refused, as in release 0.3.0. */
   readonly validateNotifications: 'always' | 'with-webhooks' | 'never' | undefined;
 }
 

@@ -18,7 +18,7 @@ const storedFields = fields(
     /** Corruption was found in its view, so no other node can fetch that view. */
     isDamaged: flag,
   },
-  // Commit 4a6b62f sends none of these.
+  // Release 0.3.0 sends none of these.
   {
     /** When the stream stored the change `applied`. */
     appliedMs: count,

@@ -43,7 +43,7 @@ export function awaitedPeers(
   self: StartingNode,
   peers: readonly PeerReport[],
 ): readonly NodeId[] | undefined {
-  // Commit 4a6b62f reports no state, and serves without this check.
+  // Release 0.3.0 reports no state, and serves without this check.
   const serving = peers.filter(
     ({ stored }) => stored !== undefined && (stored.state ?? 'serving') === 'serving',
   );

@@ -8,7 +8,7 @@ import type { StreamConfig } from '@nats-io/jetstream';
 
 /** Go KV clients refuse a bucket whose `max_msgs_per_subject` is below 1, so -1 cannot be used. */
 export const NEVER_REACHED = Number.MAX_SAFE_INTEGER;
-/** The release 4a6b62f does not know the cluster version, but it refuses a stream with this `max_msgs`. */
+/** Release 0.3.0 does not know the cluster version, but it refuses a stream with this `max_msgs`. */
 export const FINALIZED_MESSAGES_MAX = NEVER_REACHED - 1;
 const VERSION = 'predastore.cluster_version';
 const COMPLETE_FROM = 'predastore.history_complete_from';
