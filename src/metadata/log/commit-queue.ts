@@ -1,9 +1,21 @@
-// Decides when each try of a commit is sent, and whether it goes alone or in a group (commit-sender.ts).
+// Decides when a metadata commit is sent to the NATS server, and whether it goes alone or together with
+// others.
 //
-// The server of a stream with one replica stores one request at a time, and syncs each. Without a bound, its
-// queue grows beyond the deadline of a commit, and it spends its syncs on failed ones. So a few single tries
-// and one group are in flight at most. The other tries wait here, and go out as the next group. Each belongs
-// to a request or a task, so admission control bounds their number.
+// A commit appends one or more records to the JetStream stream that orders all metadata. It may have to be
+// sent several times (metadata-log.ts), and each sending is a "try". The server syncs a request to its disk
+// before it answers, and for a stream with one replica it stores one request at a time. If every try were
+// sent at once, a slow disk would make the server's queue grow beyond the deadline of a commit. The server
+// would then spend its syncs on commits whose callers have already given up.
+//
+// So the tries wait here instead. A few of them may be in flight alone. When more are waiting, they leave as
+// a "group": one atomic batch, whose commits share their syncs (commit-sender.ts). Only one group is in
+// flight, and the next one collects the tries that arrive meanwhile, so groups grow with the load and need no
+// timer. The queue has no limit of its own, because each try belongs to a request or a task, whose number
+// admission control bounds.
+//
+// Sending everything in groups would be simpler, but slower under light load. A server with one replica needs
+// six syncs for a batch of any size, and one for a single message. A replicated stream already shares its
+// syncs between requests, so a group saves it only CPU time.
 //
 // Invariants:
 //   1. A try that finds the queue idle is sent at once.

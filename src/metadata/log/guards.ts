@@ -1,22 +1,33 @@
-// Guards let the stream refuse a commit that was decided on an outdated view, however long the commit is
+// Lets the metadata stream refuse a commit that was decided on outdated data, however long that commit is
 // delayed.
 //
-// A guard is a message on a subject of this node (`_g.<node>.<number>`). A writer waits until its view
-// contains the guard, checks its conditions against that view, and sends the commit with the expectation that
-// the guard is still the last message of its subject. A guard stops being that in two ways:
-//   - Truncation removes it. The oldest messages go first, so the guard is gone before any message that the
-//     view lacked.
-//   - Some node revokes it by writing over it. A node revokes all guards between publishing a fact (a write
-//     is orphaned, a blob is unused, a bucket is versioned) and acting on it. From then on every commit is
-//     either in the stream already, or refused, or was checked against a view that contains the fact.
+// A writer checks its conditions against its "view", the node's local copy of the metadata, and then appends
+// its record to the stream. It can be paused for any time in between, for example until its shards have been
+// deleted as unused. JetStream can refuse a message if the last message of some subject has changed, but that
+// alone is not enough. The fact that matters is often in another record, and the stream drops its oldest
+// messages ("truncation"), so a subject that has changed can look as if it had never been written.
 //
-// A guard serves one commit or one group (commit-sender.ts) at a time, because the stream refuses concurrent
-// appends that name the same subject in their expectation. Writing a guard costs as much as a commit, so
-// guards are reused, and a write of shards starts a missing one early (`prepare`).
+// A "guard" closes these gaps. It is a message on a subject of this node (`_g.<node>.<number>`). A writer
+// waits until its view contains the guard, checks its conditions against that view, and sends the commit with
+// the expectation that the guard is still the last message of its subject. That expectation fails in two
+// cases:
+//   - Truncation has removed the guard. The oldest messages go first, so the guard is gone before any message
+//     that the view lacked.
+//   - A node has revoked the guard by writing over it. A node revokes all guards between publishing a fact (a
+//     write is abandoned, a blob is unused, a bucket is versioned) and acting on it. From then on, every
+//     commit is in the stream already, or is refused, or was checked against a view that contains the fact.
 //
-// A revocation makes the commits of all accounts start again, and any tenant can cause one. So concurrent
-// callers share a round of revocations, a node pauses between frequent rounds, and it leaves out the guards
-// that another node has revoked meanwhile.
+// The alternative was to store every commit, and to let each view judge whether it counts. Each write would
+// then have to wait for its own view before it could answer the client.
+//
+// A guard serves one request at a time, which is one commit or one batch of them (commit-sender.ts), because
+// the stream refuses concurrent appends that name the same subject in their expectation. Writing a guard
+// costs as much as a commit, so guards are reused, and an upload writes a missing one while it stores its
+// shards (`prepare`).
+//
+// The price is that a revocation makes the running commits of all accounts start again, and any tenant can
+// cause one. So concurrent callers share a round of revocations, a node pauses between frequent rounds, and
+// it leaves out the guards that another node has revoked meanwhile.
 
 import type { AppendOutcome, StreamClient } from '../../net/bus/jetstream/stream-client.ts';
 import type { NodeId } from '../../base/core/ids.ts';

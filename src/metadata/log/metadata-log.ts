@@ -1,7 +1,25 @@
-// Commits records to the metadata stream, determines the outcome of each commit, and provides read barriers.
+// Commits records to the metadata stream, finds out whether each commit was stored, and makes reads wait
+// until they are current.
 //
-// Every operation is retried until the stream answers or its deadline passes (attempt.ts). Each try of a
-// commit passes one queue (commit-queue.ts). The time in it counts only while the stream stores no commit.
+// The stream is a JetStream stream that puts all changes of the metadata in one order. Each node applies its
+// messages to a local database, the "view"; the "feed" is the consumer that delivers them (view-feed.ts). A
+// writer decides on its view, and sends its commit with an "expectation", such as the revision that the
+// record must still have. The stream refuses a commit whose expectation no longer holds.
+//
+// The difficulty is that the server's answer does not always tell what has happened. It can be lost after the
+// commit was stored, and a leader that is cut off can refuse a commit that its successor accepts. Reporting
+// such a refusal as a conflict would tell a client that its write has failed when it has taken effect.
+// Sending the commit again without a check could store it twice.
+//
+// So only an acknowledgement is final. Without an answer, the commit is sent again under the same message id,
+// until its deadline passes (attempt.ts). Each sending is a "try". After a refusal, the writer waits until
+// its view has reached the end of the stream, and looks there: the commit has arrived, or another one has
+// taken its place, or it can be tried again. Tries wait for their turn in commit-queue.ts, and that time
+// counts towards the deadline only while the stream stores no commit.
+//
+// A view lags behind the stream, so a read first passes a "barrier": it learns how far the stream has come,
+// and waits until the view is there. Asking the leader for each record would cost more, and the stream keeps
+// only recent records (docs/internals/decisions/0009-reads-from-the-view.md).
 //
 // Invariants:
 //   1. All tries of a commit carry the same message id, so the stream stores a lone message once. No try is
@@ -12,7 +30,8 @@
 //      outcome is `conflict` only when the local view has moved past what the commit expects without
 //      receiving the commit: then it is not stored and never can be. A commit with a guard (guards.ts) has at
 //      most one try that can still be stored, because the guard is renewed before the next try.
-//   4. While the node is fenced, reads and commits are refused.
+//   4. While the node is fenced, because the stream lacks changes that its view has, reads and commits are
+//      refused.
 //   5. A commit checks the capacity first (log/metadata-capacity.ts). A barrier needs no space: if the
 //      stream is full, a purge proves the leader's quorum as well as an append does.
 

@@ -1,6 +1,23 @@
-// Group commit. Every shard that is added, moved or deleted passes through this pipeline, in which concurrent
-// callers share fsyncs. shard-writer.ts has written the `.seg` file before, and publisher.ts updates the
-// index in the last step.
+// Makes new, moved and deleted shards durable on one disk, and lets concurrent callers share the syncs (group
+// commit).
+//
+// Shards are appended to large "segment" files (`.seg`), in encrypted pieces called fragments. Beside each
+// segment is a "sidecar" file with one entry, or row, for each shard, which says what the shard is and where
+// it lies. A short shard is "inline": it is stored in that entry. An index in LMDB finds shards by their key,
+// and can be rebuilt from the sidecars. After a power cut, neither a sidecar nor the index may make a shard
+// readable whose bytes were lost, so these files must become durable in order. If each caller synced them by
+// itself, the rate of the disk's syncs would limit the rate of writes.
+//
+// So callers write their bytes concurrently (shard-writer.ts), and then queue here. One loop takes those that
+// wait as a batch, syncs each of their segments once, appends their sidecar entries with one write and one
+// sync, and passes the batch to publisher.ts, which updates the index. The steps form a pipeline, and the
+// next batch grows while the disk works on the previous ones. Only on busy CPUs does the loop also wait for
+// more callers (batch-delay.ts).
+//
+// Two simpler designs were rejected. Committing each new shard to the index before the acknowledgement would
+// double its syncs, although the sidecar entry already says all that the index does. Files opened with
+// `O_DSYNC` gained only 1 to 6 %, and cannot tell a refused write from a failed sync, so a full disk would
+// look like a failed one.
 //
 // Invariants:
 //   C1. A shard takes three steps: fsync of the `.seg` file, write and fsync of its sidecar entry, and
@@ -8,7 +25,7 @@
 //       part of its sidecar entry and skips the first step.
 //   C2. Batches stay in order. The steps may run concurrently, each on one batch at a time.
 //   C3. A failed fsync is never retried, because the kernel may have dropped the dirty pages. The segment is
-//       poisoned and its pending commits fail.
+//       poisoned: it takes no more writes, and its pending commits fail.
 //   C4. As an exception to C1, a new shard that is alone in its batch takes the first two steps at once. Its
 //       row stays the last of the sidecar until both are durable, and recovery verifies the fragments of a
 //       last row (index/late-rows.ts).
