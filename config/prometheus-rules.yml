@@ -90,7 +90,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'A disk of node {{ $labels.instance }} is nearly full. At its full watermark it takes no more shards.'
-          action: 'predastore disk list shows the disk. Add a node (predastore node add) or a disk, or delete objects or other files.'
+          action: 'predastore disk list shows the disk. Add a disk (predastore disk add) or a machine (predastore token add), or delete objects or other files.'
       - alert: PredastoreDiskFailed
         expr: max by (instance, disk) (predastore_disk_failed + predastore_disk_read_only) > 0
         for: 2m

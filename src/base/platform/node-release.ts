@@ -12,10 +12,7 @@ const LAST_DAYS: Readonly<Record<number, string>> = {
   25: '2026-06-01',
   26: '2029-04-30',
 };
-/**
- * Each major with the first and the last minor in which a cipher or an HMAC costs several times as much
- * (docs/internals/benchmarks.md).
- */
+/** Each major with the range of minors in which a cipher or an HMAC costs two to five times as much. */
 const SLOW: readonly (readonly [major: number, first: number, last: number])[] = [
   [24, 18, 21],
   [26, 1, 8],

@@ -48,7 +48,8 @@ export function declareFindings<Code extends string>(
 export const general = declareFindings({
   'not-reported': {
     severity: 'unknown',
-    meaning: 'A report is missing, so there may be further findings.',
+    meaning:
+      'The nodes have not reported their tasks, webhooks or members, so there may be further findings.',
     remedy: 'Correct the other findings, and ask again.',
   },
   'weak-layout': {
@@ -67,7 +68,12 @@ export const general = declareFindings({
     meaning: 'Shards, ports or metadata replicas have not been checked yet.',
     remedy: 'Wait before you stop a node.',
   },
-  layout: { severity: 'info', meaning: 'The finding says which failures this layout survives.', remedy: '' },
+  layout: {
+    severity: 'info',
+    meaning:
+      'The machines, disks, ports or storage classes limit which failures the cluster survives, for example because one node holds several shards of an object.',
+    remedy: '',
+  },
 });
 
 /** Drops the entries of a list whose condition does not hold. */

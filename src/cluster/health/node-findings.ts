@@ -56,18 +56,21 @@ const finding = declareFindings({
   },
   'deletions-held': {
     severity: 'warning',
-    meaning: 'Automatic deletions wait until you take the step that the finding names.',
+    meaning:
+      'The store has stopped or delayed its own deletions, because its metadata or its clock may be wrong. Take the step for that cause in docs/reference/background-work.md.',
     remedy: 'Watch the free space meanwhile.',
   },
   'config-conflict': {
     severity: 'warning',
-    meaning: 'The file of a node needs the change or the restart that the finding names.',
+    meaning:
+      'The configuration of a node is invalid, has changed since its start, or disagrees with the cluster. Correct the file, or restart the node to apply it.',
     remedy: CONFLICT_REMEDY,
     check: 'configuration',
   },
   'spinifex-probe': {
     severity: 'warning',
-    meaning: 'Spinifex cannot probe a node.',
+    meaning:
+      "A node cannot answer Spinifex's health probe, because it lacks the native core, the port or a usable certificate.",
     remedy: 'Correct that, because Spinifex moves no VMs to its host meanwhile.',
     check: 'ports',
   },

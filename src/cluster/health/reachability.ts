@@ -19,7 +19,7 @@ const EXACT_NODES_MAX = 10;
 const finding = declareFindings({
   'port-blocked': {
     severity: 'critical',
-    meaning: 'A node cannot reach the port of another one that the finding names.',
+    meaning: 'A node cannot reach the shard port or a NATS port of another node.',
     remedy: 'Stop no node until the port is open.',
     check: 'ports',
   },

@@ -49,14 +49,15 @@ const COMPACTION = table(
 
 export const MAINTENANCE = {
   watermark: table(
-    'Free disk space thresholds, as fractions of capacity. A value that you set has no limit in bytes.',
+    'Free disk space thresholds, as fractions of capacity. On large disks, the defaults are lower (docs/reference/disk-states.md).',
     {
-      near_full_fraction: number(
-        'Below this, writers are warned. The default is at most 256 GiB, or three times the full watermark if that is more.',
-        { ...FRACTION, default: 0.15, as: 'nearFull' },
-      ),
+      near_full_fraction: number('Below this, writers are warned.', {
+        ...FRACTION,
+        default: 0.15,
+        as: 'nearFull',
+      }),
       full_fraction: number(
-        'Below this, writes fail with 507. The default is at most 16 GiB, or 1 % up to 128 GiB if that is more. A node keeps at least 5 % or 512 MiB free, whichever is less.',
+        'Below this, writes fail with 507. Even with a lower value, a node keeps 512 MiB free, or 5 % of a disk below 10 GiB.',
         { ...FRACTION, default: 0.05, as: 'full' },
       ),
     },
