@@ -22,7 +22,7 @@ const STARTED_FILE = 'started';
 const FIRST_DESCRIPTOR = 3;
 const COMMAND_TIMEOUT_MS = 10_000;
 const NOT_KEPT = 'systemd does not keep the S3 ports open, so a restart refuses connections';
-const REMEDY = 'see "Under systemd" in docs/reference/one-address.md';
+const REMEDY = 'see "Under systemd" in docs/reference/availability.md';
 const SENDMSG_NUMBERS: Partial<Record<string, number>> = { x64: 46, arm64: 211 };
 
 /**

@@ -1,4 +1,4 @@
-// Finds the slow disks, links and replicas in the reports of the nodes (docs/reference/slow-nodes.md).
+// Finds the slow disks, links and replicas in the reports of the nodes (docs/reference/availability.md).
 //
 // Invariants:
 //   1. A disk or a link is slow only in comparison with others, and only with a recent figure for both.

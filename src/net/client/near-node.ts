@@ -1,5 +1,5 @@
 // Keeps the calls of a client with the node on its own machine, so that they cross no link
-// (docs/reference/silent-nodes.md#the-near-node). go/near.go is the same algorithm.
+// (docs/reference/availability.md#the-near-node). go/near.go is the same algorithm.
 //
 // Invariants:
 //   1. The node is found on the general subject of each operation, and is left once NATS refuses that.

@@ -1,4 +1,4 @@
-// The situations in which links or disks are slow, but work. They assert docs/reference/slow-nodes.md: load costs
+// The situations in which links or disks are slow, but work. They assert docs/reference/availability.md: load costs
 // no parity, no node counts as down, and no request fails. None lasts until a slow node counts as failed.
 
 import { KIB } from '../../../src/base/core/limits.ts';

@@ -1,5 +1,5 @@
 // Decides whether this node's metadata disk and view keep up with those of the others, and which NATS servers
-// its consumers and leader proofs avoid (docs/reference/slow-nodes.md).
+// its consumers and leader proofs avoid (docs/reference/availability.md).
 //
 // Invariants:
 //   1. A disk is slow only in comparison with most others, so equally slow disks change nothing.
