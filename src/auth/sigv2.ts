@@ -6,6 +6,10 @@
 // resource, signed or not.
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/RESTAuthentication.html
+//
+// AWS's list of signed parameters ends before `?retention`, so without that rule a URL for an object would
+// also be one for its locks. The `Authorization` header is accepted too, because it is valid for only 15
+// minutes and adds no risk beyond that of a URL. A request with more than one kind of signature is refused.
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { deniedBecause, invalidRequest, refuseUnsignedHeaders, S3Error } from '../contracts/s3-errors.ts';

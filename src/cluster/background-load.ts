@@ -1,6 +1,9 @@
 // Connects the scheduler of background work to the cluster. A move uses the CPU and the disks of every node
 // that holds one of its shards, so the clients and the rebuilds of all nodes count. Each node states its own
 // in its status, and asks for those of the others only while it has work.
+//
+// There is no coordinator, so nodes react about two seconds late. A silent node counts as idle, and nodes of
+// earlier releases report no rebuilds and do not step back.
 
 import type { NodeId } from '../base/core/ids.ts';
 import { cpuUtilization } from '../base/platform/process-usage.ts';

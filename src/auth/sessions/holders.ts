@@ -1,5 +1,10 @@
 // Names the holder of a role's session: the subject or user with whom its chain of sessions began. One
 // revocation under that name ends all sessions that the holder has at that moment.
+//
+// A token names its holder and the revision of that holder's last revocation. A later revocation has another
+// revision and ends the session, so no clock decides. A snapshot schedule gets a new session for each run,
+// from the role, generation and session policy that it stores. It lasts longer than a revocation is kept, so
+// revoking its holder marks the schedule itself.
 
 import { hash } from 'node:crypto';
 import type { AccessKeyRecord } from '../../contracts/records.ts';

@@ -1,5 +1,15 @@
 // Issues sessions, and resolves a session token to an identity with the present state of its role or key.
 //
+// Issuing a session writes nothing, so it works on every node at once, and many short jobs cannot fill the
+// metadata. Its token (session-tokens.ts) holds no permissions, because they would outlive a change of the
+// role. The price is that sessions cannot be listed, that every request carries a token of 200 to 4,096
+// characters, and that a gateway without a view cannot refuse a revoked session itself. The gateway passes
+// the token to the node, under the signature of the request's origin.
+//
+// Any change of a role, a provider or a revocation repeats the reads in progress, ends all waiting watch
+// polls, and delays signed replies until the read leases have expired. Such changes are rare, so tracking
+// them for each caller would gain little.
+//
 // Invariants:
 //   1. Only a token yields the identity of a session. Its ARN alone yields nothing of the role.
 //   2. Nothing derived from a role or a key is used after its record has changed.

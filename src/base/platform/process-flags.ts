@@ -1,5 +1,11 @@
 // The Node.js flags of an `s3d`, and the settings that it applies once it runs. They bound the garbage that a
-// node holds, and make V8 optimize code early and keep it (docs/internals/decisions/0060-v8-settings.md).
+// node holds, and make V8 optimize code early and keep it.
+//
+// The live heap of a small node is about 45 MiB, so with V8's defaults most of its resident memory is
+// garbage. The smaller heap changes the CPU time of requests by less than 5 %, although full collections, of
+// about 0.15 s each, are more frequent. Early optimization saves the main thread 10 to 19 % during the first
+// large PUTs. Warm-up requests gained nothing, because an empty node has no object to read. Lowering V8's
+// other thresholds cost a busy new cluster 7 to 14 % of its rate on two cores.
 
 import { setFlagsFromString } from 'node:v8';
 

@@ -5,6 +5,13 @@
 // (work.ts), from the other work in progress, and from the small requests that the cluster serves. It is
 // chosen again for each request, so a job that is already copying steps back as soon as a rebuild begins.
 //
+// The scheduler stores no work, because the records and the disks already say what is left, and a stored
+// queue would add a commit to every change. It uses pauses as well as a rate, because the steps of concurrent
+// moves would otherwise queue up in front of a request, and a pause in proportion to each step adapts to slow
+// disks and busy CPUs. A controller that watches the p99 would need an idle baseline, which a busy cluster
+// never shows. Strict priority was rejected too: a stopped copy would lose its work, and a rebuild that
+// cannot succeed would stop every drain.
+//
 // Invariants:
 //   1. All jobs together get at most the byte budget, plus a short burst and one piece.
 //   2. Jobs that have started are served in turn, before any job that waits to start. Every pace has a share

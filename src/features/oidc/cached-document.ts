@@ -1,5 +1,8 @@
 // Caches a document of a provider, such as its key set.
 //
+// The cache of `jose` is not used, because it fails while the provider is down, even for keys that it knows,
+// and has no cooldown after a failure.
+//
 // Invariants:
 //   1. One fetch runs at a time, and the next begins no sooner than COOLDOWN_MS after it has ended.
 //   2. A copy that is older than FRESH_MS is used only after the attempt to replace it has failed.

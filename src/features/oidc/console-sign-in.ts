@@ -5,6 +5,17 @@
 //
 // The authorization URL has only a digest of the nonce. The caller states the nonce in the second step, so a
 // stolen code and that URL would otherwise give a session at a provider that ignores PKCE.
+//
+// Further choices:
+//   - A sign-in returns a session for each permitted role. A code works once, so a second step for the choice
+//     would need a new kind of token with the same rights.
+//   - Each provider has its own redirect URI, because one tenant's provider could otherwise receive the code
+//     of another. The `iss` parameter also prevents that, but not every provider sends it.
+//   - The console's client id is not an audience unless the operator lists it, so AssumeRoleWithWebIdentity
+//     does not accept its ID tokens.
+//   - A session names the id of its provider's record, so registering a removed issuer again does not revive
+//     it.
+//   - Anonymous callers do not learn why a provider failed, because the reason describes the node's network.
 
 import { createHash } from 'node:crypto';
 import { claimsAt } from '../../auth/policy/claims.ts';

@@ -6,6 +6,12 @@
 //
 // The stream never discards a message by itself. The dispatcher keeps it about half empty, so an append is
 // refused only while no dispatcher runs or the NATS servers are full. The event publisher then waits.
+//
+// Three designs were rejected. A position in the metadata stream for each webhook would make truncation wait
+// for a dead endpoint. A JetStream consumer for each webhook orders either everything or nothing, and its
+// limit of unacknowledged messages lets a few rejected events stop all others. JetStream's own limits drop
+// messages without saying whose they were. The price of this design is that an event costs two replicated
+// writes, a read and up to two barriers.
 
 import { createHash } from 'node:crypto';
 import type { BusConnection } from '../../net/bus/connection.ts';

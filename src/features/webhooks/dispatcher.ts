@@ -2,6 +2,13 @@
 //
 // The lease is separate from that of the event publisher, so a large backlog never delays the publisher. A
 // cluster without webhooks sends no request for it.
+//
+// That node keeps an index of the backlog in memory, which takes 26 MiB for 100,000 events. After a failover,
+// the next node reads the backlog in order, so a long one delays all webhooks by some seconds.
+//
+// No status makes the node give up an event, because receivers answer 400 or 401 to a wrong secret too. Old
+// secrets sign until an operator removes them, because an expiry would cause the gap that rotation is meant
+// to avoid.
 
 import type { LeaderLease } from '../../cluster/election/leader-lease.ts';
 import { untilTickMs } from '../../base/platform/clock.ts';

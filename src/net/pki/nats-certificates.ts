@@ -5,6 +5,10 @@
 // nothing to generate, distribute or renew. This exposes nothing more: the cluster key already yields every
 // login.
 //
+// NATS never mixes connections with and without TLS, because a man in the middle could then strip it. Turning
+// TLS on or off therefore restarts all nodes together. These certificates never expire, so only another
+// cluster key ends their trust.
+//
 // Invariants:
 //   1. The same cluster key always yields the same CA certificate, byte for byte, because clients store it.
 //   2. A certificate names the addresses of its server, and its key never leaves the server's directory.

@@ -54,9 +54,11 @@ export function given<T extends Record<string, unknown>>(
   return present as { [K in keyof T]?: Exclude<T[K], undefined> };
 }
 
-// Non-ASCII user metadata is encoded in headers with RFC 2047, as at AWS, in both directions. Text that is
-// not an encoded word is left unchanged. See docs/internals/decisions/0027-user-metadata.md for the
-// differences from AWS. Sources: https://docs.aws.amazon.com/AmazonS3/latest/userguide/UsingMetadata.html,
+// Non-ASCII user metadata is encoded in headers with RFC 2047, as at AWS, in both directions. Clients
+// disagree about raw bytes: Go takes them for UTF-8, Python, Java and Node.js for ISO-8859-1, and Rust's HTTP
+// library cannot read them at all. Text that is not an encoded word is left unchanged. `Content-Disposition`
+// and the like keep their bytes, because browsers read them. Sources:
+// https://docs.aws.amazon.com/AmazonS3/latest/userguide/UsingMetadata.html,
 // https://www.rfc-editor.org/rfc/rfc2047.
 
 // eslint-disable-next-line no-control-regex -- all of ASCII

@@ -5,6 +5,12 @@
 // messages of the stream in memory, and it reads older ones from the stream (stream-backlog.ts). Callers
 // authorize a poll before and after it (service/watch/).
 //
+// Without state, a poll resumes on any node, a stalled watcher costs no memory, and `curl` is enough. A
+// JetStream consumer for each watcher would need the rights of a node, and would be evaluated for every PUT.
+// The price is one request for each batch of changes. A node also does not notice that a NATS caller has
+// gone, so its poll counts towards the limits for up to 30 s. The client asks for one heartbeat in 20 s, so
+// it notices a failed node after 30 s.
+//
 // Invariants:
 //   1. A poll returns every change between its position and the position that it returns, in stream order. If
 //      it cannot prove that, it fails.

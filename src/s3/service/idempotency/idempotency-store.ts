@@ -1,6 +1,11 @@
 // Classifies a request with an idempotency key as the first attempt, a retry of a request in progress, or a
 // retry of a completed request.
 //
+// The replies have a KV bucket of their own, because a retry may reach another node, and nothing may expire
+// in the metadata stream. Each request with a key therefore costs two appends. If a node fails between the
+// commit and the reply, the retry commits the same bytes again; detecting that would need code for each
+// operation. Only a renamed record has a hash of its token, so that a retry finds the commit.
+//
 // Invariants:
 //  1. Across all nodes, only one request holds the claim on a key at a time.
 //  2. A claim whose sequence does not advance for IDEMPOTENCY_LEASE_MS is considered abandoned, and a retry
