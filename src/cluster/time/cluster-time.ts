@@ -1,5 +1,10 @@
 // Keeps the trusted time of a node: chooses the clock that its timeline reads, saves the timeline, and says
 // what is wrong. A majority only chooses the clock, because the machines of a site can share one error.
+//
+// The dates of signed requests prove nothing about a jump either, because SDKs adopt the time of a server
+// that refuses them. A machine can only measure how long it has run, which restarts do not increase. The
+// trusted time is therefore an interval: records are dated by its later end, and deletions and locks go by
+// its earlier end.
 
 import { durationText } from '../../base/core/amounts.ts';
 import { messageOf } from '../../base/core/errors.ts';

@@ -2,6 +2,16 @@
 //
 // The main thread keeps the listening socket, and its native TLS front passes each new connection to a
 // worker. While no worker is running, the gateway of the main thread serves new connections.
+//
+// The main thread limits a node with many cores. One worker lowers its CPU time to 32 % for a cached GET of 4
+// KiB, and to 72 to 87 % for PUTs and large GETs (`s3-table.js`, one node, medians of five rounds). Except
+// for cached GETs, the total CPU time grows by 19 to 27 %. The node does not watch a worker's event loop or
+// heap for overload.
+//
+// Three alternatives were not built. Gateway-only processes would lose the direct calls, and would each have
+// their own `[ratelimit]`. Parsing HTTP and hashing signatures in Rust could save at most 75 µs, with a
+// second implementation. Workers that read the view themselves have a higher limit, but each needs its own
+// shard connections, cache and read leases.
 
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';

@@ -140,12 +140,15 @@ export const MAINTENANCE = {
         as: 'deletionsPerSecondMax',
       }),
       // Such days are not rounded to midnight.
-      debug_day_seconds: number('For tests only: the length of a day in rules.', {
-        ...SECONDS,
-        min: 0.1,
-        max: DAY_S,
-        as: 'debugDayMs',
-      }),
+      debug_day_seconds: number(
+        'For tests only: the length of a day in rules, but not in x-amz-expiration.',
+        {
+          ...SECONDS,
+          min: 0.1,
+          max: DAY_S,
+          as: 'debugDayMs',
+        },
+      ),
     },
     (fields, { notices }) => {
       if (fields.debugDayMs === undefined) return fields;

@@ -1,9 +1,24 @@
 // Limits the body bytes that are on their way to one peer, over all streams, by the measured rate.
-// client/go/path.go is the same algorithm (docs/internals/decisions/0064-paced-bodies.md).
+// client/go/path.go is the same algorithm, and net/transport/framing/send-window.ts does this for shards.
 //
 // NATS servers queue whatever they are sent, and other messages wait behind it. A receiver answers a ping at
 // once, and messages between two connections keep their order. The answer therefore proves that all earlier
 // chunks of all streams have arrived, even if they are still unread.
+//
+// Without this limit, the windows of all streams add up to many seconds of a slow link. Heartbeats and
+// metadata wait behind them, so callers give up sound nodes. Acknowledgements cannot serve as the limit,
+// because they do not tell a slow link from a slow reader. On the embedded servers, inline bodies above 64
+// KiB therefore become streams too, unless the path has just proved fast. These designs were rejected:
+//   - QUIC for clients is slower than NATS on a clean network. It also needs another open port, and libp2p's
+//     TLS identity in every client.
+//   - Stream priorities in QUIC help neither TLS nor the NATS routes, which share the link.
+//   - Fixed small windows leave much of the link unused when the processors are busy.
+//   - Fewer streams at a time let a slow reader hold the place of others.
+//   - Streams instead of inline bodies on other servers need permissions that a caller may lack.
+//
+// Each pair of a client and a node still adds its own queue, and after a pause the limit needs a few round
+// trips to grow. The link's buffer can also fill on nodes that are short of CPU time, above 20 MB/s to one
+// peer, or in a flood of short messages.
 //
 // Invariants:
 //   P1. The limit is what the path has lately delivered in its latency plus QUEUE_MS.
