@@ -28,6 +28,7 @@ const unreadable = {
     'It is the current object, a noncurrent version, kept for snapshots, or a part of an open upload.',
   ),
   version_id: text(64, 'Its version; absent if it was never versioned.').optional(),
+  replica_id: text(64, 'The id under which other sites store this `null` version, if it has one.').optional(),
   upload_id: text(64, 'The open upload.').optional(),
   part_number: integer([1, 10_000], 'The part of that upload.').optional(),
   snapshots: list(

@@ -93,12 +93,14 @@ async function bucketNames({ buckets, snapshots }: MetadataPlane): Promise<(buck
 
 function namesOf(
   holder: BlobHolder,
-): Pick<UnreadableObject, 'key' | 'held_by' | 'version_id' | 'upload_id' | 'part_number'> {
+): Pick<UnreadableObject, 'key' | 'held_by' | 'version_id' | 'replica_id' | 'upload_id' | 'part_number'> {
   const common = { key: holder.key, held_by: HELD_BY[holder.kind] };
   if (holder.kind === 'part')
     return { ...common, upload_id: holder.uploadId, part_number: holder.record.number };
-  const isVersioned = holder.kind === 'version' || holder.record.versionId !== undefined;
-  return isVersioned ? { ...common, version_id: versionName(holder.record) } : common;
+  const { versionId, nullVersion } = holder.record;
+  if (holder.kind !== 'version' && versionId === undefined) return common;
+  const replica = nullVersion === true && versionId !== undefined && { replica_id: versionId };
+  return { ...common, version_id: versionName(holder.record), ...replica };
 }
 
 function snapshotsOf(
