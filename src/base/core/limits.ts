@@ -112,6 +112,8 @@ export const RATE_LIMIT_BYTES_MIN = 64 * KIB;
 export const ACCESS_KEYS_PER_PAGE_MAX = 1000;
 /** Versions in one page of `s3.admin.replicationlist`. */
 export const REPLICATION_LIST_VERSIONS_MAX = 1000;
+/** Lost versions in one request of `s3.admin.replicationretry`. Each is a commit. */
+export const REFILLED_VERSIONS_MAX = 50;
 /** Buckets listed as using a KMS key for default encryption. */
 export const KEY_BUCKETS_MAX = 100;
 /** An hour in samples of 15 s: some 30 KiB on every node, and as much in a reply. */

@@ -2,7 +2,7 @@
 
 import { operation } from '../declaration.ts';
 import { dictionary, flag, integer, list, object, oneOf, text } from '../shape.ts';
-import { REPLICATION_LIST_VERSIONS_MAX } from '../../base/core/limits.ts';
+import { REFILLED_VERSIONS_MAX, REPLICATION_LIST_VERSIONS_MAX } from '../../base/core/limits.ts';
 
 const COUNT = Number.MAX_SAFE_INTEGER;
 const SITES_MAX = 10_000;
@@ -98,6 +98,12 @@ const next = text(
   'Where the next page begins; empty after the last page. A page before that may be empty.',
 );
 
+const versionAtSite = {
+  bucket: text(255, 'The bucket at that site.'),
+  key: text([1, 1024]),
+  version_id: text(64),
+};
+
 export const adminReplicationList = operation('AdminReplicationList', {
   kind: 'read',
   about:
@@ -108,6 +114,9 @@ export const adminReplicationList = operation('AdminReplicationList', {
     ...selection,
     state: oneOf(STATES, 'Only versions in this state.').optional(),
     limit: integer([1, REPLICATION_LIST_VERSIONS_MAX], 'The most versions in the page.').optional(),
+    refill: flag(
+      'With `site`: asks that site, and lists `changes` instead of `versions`. `state` and `limit` do not apply.',
+    ).optional(),
   },
   reply: {
     versions: list(
@@ -126,6 +135,17 @@ export const adminReplicationList = operation('AdminReplicationList', {
       }),
       'One entry for each version and destination.',
     ),
+    changes: list(
+      SITES_MAX,
+      object({
+        ...versionAtSite,
+        change: oneOf(
+          ['created', 'replaced', 'hidden', 'unknown'],
+          'What the version does to the current object. `unknown`: the site refused to describe that object.',
+        ),
+      }),
+      'With `refill`: the versions that a refill would make current at the site.',
+    ).optional(),
     next,
   },
 });
@@ -136,6 +156,21 @@ export const adminReplicationRetry = operation('AdminReplicationRetry', {
     'Makes one page of failed versions pending again. The replicating node also retries delayed versions at once.',
   subject: 's3.admin.replicationretry',
   errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
-  request: selection,
-  reply: { retried: integer(COUNT, 'Versions that are pending again.'), next },
+  request: {
+    ...selection,
+    lost: list(
+      REFILLED_VERSIONS_MAX,
+      object(versionAtSite),
+      'With `site`: makes only these versions pending, which that site has lost, even if they came from it. A `null` version is named by its `replica_id`.',
+    ).optional(),
+  },
+  reply: {
+    retried: integer(COUNT, 'Versions that are pending again.'),
+    unsent: list(
+      REFILLED_VERSIONS_MAX,
+      object({ ...versionAtSite, reason: text(1024) }),
+      'With `lost`: the versions that cannot be sent.',
+    ).optional(),
+    next,
+  },
 });

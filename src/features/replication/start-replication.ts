@@ -3,13 +3,14 @@
 import { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
 import { destinationOf } from '../../contracts/replica.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
 import { leaseBucket, LeaderLease } from '../../cluster/election/leader-lease.ts';
 import { deriveSecret } from '../../base/platform/master-key.ts';
 import { openChangeFeed } from './change-feed.ts';
 import { claimsOf } from './claims.ts';
 import { Controls } from './controls.ts';
 import { OpenUploads } from './open-uploads.ts';
+import { previewRefill } from './refill-preview.ts';
+import { refilledSite, refillVersions } from './refill-versions.ts';
 import type { RemoteSite } from './remote-site.ts';
 import { Replicator } from './replicator.ts';
 import { abortUpload } from './send-parts.ts';
@@ -84,17 +85,14 @@ function startReplicator(node: FeatureContext, sites: ReplicationSites, runtime:
   return {
     handlers: resultHandlers({
       AdminReplication: async (request) => {
-        const site = request.refill?.site;
-        if (site !== undefined && !(await sites.refresh()).some((known) => known.config.name === site))
-          throw new S3Error(
-            'InvalidRequest',
-            `There is no site ${site}. \`predastore replication site list\` names them.`,
-          );
+        if (request.refill !== undefined) await refilledSite(common, request.refill);
         await controls.request(request);
         return report.answer(replicator.term);
       },
-      AdminReplicationList: (request) => versions.list(request),
-      AdminReplicationRetry: (request) => versions.retry(request),
+      AdminReplicationList: (request) =>
+        request.refill === true ? previewRefill(common, request) : versions.list(request),
+      AdminReplicationRetry: (request) =>
+        request.lost === undefined ? versions.retry(request) : refillVersions(common, request),
     }),
     status: () => ({ replication: report.brief(replicator.term) }),
     stop: async () => {

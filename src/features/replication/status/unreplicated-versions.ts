@@ -18,7 +18,7 @@ import { excludedVersions, type Counts } from './counts.ts';
 import { statesOf, type VersionState } from './version-state.ts';
 
 /** A request returns after this many records even if none of them matched. */
-const EXAMINED_MAX = 20_000;
+export const EXAMINED_MAX = 20_000;
 /** Each is a commit, and they run at the same time. */
 const RETRIES_PER_REQUEST = 50;
 const REASON_LENGTH_MAX = 512;
@@ -55,7 +55,7 @@ export class UnreplicatedVersions {
     const { limit = REPLICATION_LIST_VERSIONS_MAX } = query;
     const versions: Row[] = [];
     let [matches, bytes] = [0, 0];
-    const next = await this.#walk(await this.#bucketsOf(query), query, (match) => {
+    const next = await this.#walk(await replicatedBuckets(this.#parts, query), query, (match) => {
       const rows = match.states.map((state) => this.#rowOf(match, state));
       versions.push(...rows);
       matches += 1;
@@ -70,24 +70,13 @@ export class UnreplicatedVersions {
    * write.
    */
   async retry(request: RequestOf<'AdminReplicationRetry'>): Promise<ReplyOf<'AdminReplicationRetry'>> {
-    const buckets = await this.#bucketsOf(request);
+    const buckets = await replicatedBuckets(this.#parts, request);
     if ((request.after ?? '') === '') for (const { id } of buckets) this.#parts.term()?.retryNow(id);
     const matches: Match[] = [];
     const query = { ...request, state: 'failed' } as const;
     const next = await this.#walk(buckets, query, (match) => matches.push(match) < RETRIES_PER_REQUEST);
     const results = await Promise.all(matches.map((match) => this.#setPending(match)));
     return { retried: results.filter(Boolean).length, next };
-  }
-
-  /** In name order. */
-  async #bucketsOf({ bucket: name }: Pick<Query, 'bucket'>): Promise<readonly BucketRecord[]> {
-    const all = (await this.#parts.buckets.list()).map(({ record }) => record);
-    const buckets = all.filter(
-      (bucket) => bucket.settings?.replication !== undefined && (name ?? bucket.name) === bucket.name,
-    );
-    if (name !== undefined && buckets.length === 0)
-      throw invalidRequest(`There is no bucket ${name} with replication rules.`);
-    return buckets;
   }
 
   /**
@@ -157,6 +146,20 @@ export class UnreplicatedVersions {
   }
 }
 
+/** In name order. */
+export async function replicatedBuckets(
+  parts: Pick<UnreplicatedVersionsParts, 'buckets'>,
+  { bucket: name }: Pick<Query, 'bucket'>,
+): Promise<readonly BucketRecord[]> {
+  const all = (await parts.buckets.list()).map(({ record }) => record);
+  const buckets = all.filter(
+    (bucket) => bucket.settings?.replication !== undefined && (name ?? bucket.name) === bucket.name,
+  );
+  if (name !== undefined && buckets.length === 0)
+    throw invalidRequest(`There is no bucket ${name} with replication rules.`);
+  return buckets;
+}
+
 function isMatch(query: Query, { site, state }: VersionState): boolean {
   return (query.site ?? site) === site && (query.state ?? state) === state;
 }
@@ -170,11 +173,11 @@ function mayMatch(query: Query, site: string, counts: Counts): boolean {
   return (query.site ?? site) === site && (query.state === undefined || versions[query.state] > 0);
 }
 
-function tokenOf(bucket: string, { key, version }: ScanPosition): string {
+export function tokenOf(bucket: string, { key, version }: ScanPosition): string {
   return Buffer.from(`${bucket}/${version}/${key}`).toString('base64url');
 }
 
-function parseToken(token: string): { readonly bucket: string; readonly position: ScanPosition } {
+export function parseToken(token: string): { readonly bucket: string; readonly position: ScanPosition } {
   if (token === '') return { bucket: '', position: SCAN_START };
   const [, bucket, version = '', key] =
     /^([^/]+)\/([^/]+)\/(.{1,1024})$/s.exec(Buffer.from(token, 'base64url').toString()) ?? [];

@@ -8,6 +8,7 @@ import type { REPLICATION } from '../declarations/replication.ts';
 import type { Input } from '../input.ts';
 import { misuse, notFound, report, say } from '../command.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
+import { refillLost, reviewRefill } from './refill.ts';
 
 const STATES = ['pending', 'failed', 'excluded'] as const;
 const LIST_LIMIT = 1000;
@@ -22,10 +23,10 @@ export function replication(input: Input<typeof REPLICATION>): Promise<number> {
     if (action === 'list') return list(calls, flags);
     if (action === 'retry') return retry(calls, flags);
     if (action === 'pause' || action === 'resume') await calls.askAny('AdminReplication', { action });
-    if (action === 'verify') await verify(calls, flags);
+    const code = action === 'verify' ? await verify(calls, flags) : 0;
     const { status } = await findStatus(calls);
     report(flags, status, statusLines(status));
-    return flags['caught-up'] === true ? caughtUpCode(status, flags.site) : 0;
+    return flags['caught-up'] === true ? caughtUpCode(status, flags.site) : code;
   });
 }
 
@@ -96,11 +97,27 @@ async function retry(calls: NodeCalls, flags: Flags): Promise<number> {
   return 0;
 }
 
-async function verify(calls: NodeCalls, { refill = false, site, bucket }: Flags): Promise<void> {
-  if (refill ? site === undefined : (site ?? bucket) !== undefined)
-    throw usageError('--refill needs --site, and verify takes --site and --bucket only with --refill');
+/** Resolves with the exit code. */
+async function verify(calls: NodeCalls, flags: Flags): Promise<number> {
+  const { site, bucket, lost, 'dry-run': isDryRun = false, 'no-preview': skipsPreview = false } = flags;
+  checkRefillOptions(flags);
+  if (site !== undefined && lost !== undefined) return refillLost(calls, site, lost);
+  if (site !== undefined && !skipsPreview) {
+    const { leader } = await findStatus(calls);
+    await reviewRefill((query) => ask(calls, leader, 'AdminReplicationList', query), site, flags);
+  }
   const scope = site === undefined ? {} : { refill: { site, ...(bucket !== undefined && { bucket }) } };
-  await calls.askAny('AdminReplication', { action: 'verify', ...scope });
+  if (!isDryRun) await calls.askAny('AdminReplication', { action: 'verify', ...scope });
+  return 0;
+}
+
+function checkRefillOptions(flags: Flags): void {
+  const { refill = false, site, bucket, lost, yes, 'dry-run': isDryRun, 'no-preview': skipsPreview } = flags;
+  const given = (...options: readonly unknown[]): number => options.filter((one) => one !== undefined).length;
+  if (refill ? site === undefined : given(site, bucket, lost, yes, isDryRun, skipsPreview) > 0)
+    throw usageError('--refill needs --site, and the other options of verify need --refill');
+  if (given(lost, isDryRun, skipsPreview) > 1 || given(lost, bucket) > 1)
+    throw usageError('choose one of --lost, --dry-run and --no-preview; --lost takes no --bucket');
 }
 
 function selectionOf({ bucket, site }: Flags): RequestOf<'AdminReplicationRetry'> {

@@ -39,12 +39,21 @@ export const REPLICATION = {
     resume: { summary: 'undo pause' },
     verify: {
       summary: 'check that the destinations have every replicated version, and resend missing ones',
-      options: { '--refill': 'refill a site that was restored from a backup; needs --site', ...SELECTION },
+      options: {
+        '--refill': 'refill a site that was restored from a backup; needs --site',
+        ...SELECTION,
+        '--lost FILE':
+          'refill only the versions in this output of "lost list --json" at that site; - for standard input',
+        '--dry-run': 'only list the current objects that a refill would change',
+        '-y, --yes': 'refill without asking for confirmation',
+        '--no-preview': 'refill at once, without that list and the confirmation',
+      },
     },
   },
   options: JSON_OPTION,
-  details:
-    '--refill also sends back the replicas that came from that site, even those deleted there on purpose.',
+  details: `--refill also sends back the replicas that came from that site, even those deleted there on purpose.
+It first lists the current objects that this changes, and asks for confirmation at a terminal.
+With --lost it changes no other object, and exits with 1 if it cannot send a listed version.`,
 } as const;
 
 export const REPLICATION_SITE = {
