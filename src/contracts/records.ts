@@ -242,7 +242,7 @@ export interface NodeRecord {
   readonly disks?: number;
   /** The same for each kind of disk that it has. Absent before the cluster is finalized. */
   readonly diskKinds?: DisksByKind;
-  /** Absent in the releases before 4a6b62f (cluster-version.ts). */
+  /** Absent in the releases before 0.3.0 (cluster-version.ts). */
   readonly capabilities?: readonly string[];
 }
 

@@ -3,8 +3,8 @@
 //   1. Each property has the time of its last change, and the latest change wins. Every site breaks a tie in
 //      the same way. A COMPLIANCE retention also wins against a later, weaker one, because its site cannot
 //      undo it.
-//   2. A client's change is sent to every destination that has the version. That of a replica is only recorded
-//      unless the rule has ReplicaModifications.
+//   2. A client's change is sent to every destination that has the version. That of a replica is only
+//      recorded unless the rule has ReplicaModifications.
 //   3. A change from another site is forwarded only if it has changed a value here, so it cannot circulate.
 
 import type {

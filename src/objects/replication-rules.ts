@@ -1,8 +1,8 @@
 // Selects the replication rules that apply to a version.
 //
 // If several rules name the same destination, the one with the highest priority applies. A replica is never
-// marked `PENDING`: only a rule with ExistingObjectReplication forwards it (copy-state.ts). No rule applies to
-// a delete marker that the store itself wrote (removal.ts).
+// marked `PENDING`: only a rule with ExistingObjectReplication forwards it (copy-state.ts). No rule applies
+// to a delete marker that the store itself wrote (removal.ts).
 
 import type { ReplicationRule } from '../contracts/bucket-settings.ts';
 import type { BucketRecord, ObjectRecord } from '../contracts/records.ts';

@@ -7,6 +7,7 @@ import { objectSubject } from '../../src/metadata/subjects.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { createMetrics } from '../../src/base/platform/prometheus.ts';
 import { Controls } from '../../src/features/replication/controls.ts';
+import { DestinationWatch } from '../../src/features/replication/destination-watch.ts';
 import { OpenUploads } from '../../src/features/replication/open-uploads.ts';
 import { Replicator } from '../../src/features/replication/replicator.ts';
 import { BandwidthLimit } from '../../src/features/replication/bandwidth-limit.ts';
@@ -101,7 +102,7 @@ export class ReplicationBench {
   }
 
   /** Starts a node that takes the lease at once. */
-  start() {
+  async start() {
     const { clock, values, controls } = this;
     const { metadata } = this.#store;
     const random = { fraction: () => this.#chance.fraction() };
@@ -121,6 +122,9 @@ export class ReplicationBench {
       ...{ reader: new VersionReader({ list }), objects: this.#objects() },
       newRequestId: () => this.#store.requestId(),
     };
+    // An operator adds the site before any rule names it.
+    if (this.#node === undefined)
+      await new DestinationWatch({ ...common, values, controls }).check(await common.sites.refresh(), []);
     const report = new StatusReport({ ...common, saved: new SavedCounts(values), metrics });
     const replicator = new Replicator({
       ...{ ...common, controls, report, values },
@@ -182,6 +186,7 @@ export class ReplicationBench {
   #sites() {
     const send = async (bucket, request) => {
       await this.clock.sleep(ROUND_TRIP_MS);
+      if (bucket === '') return { kind: 'done', headers: {}, text: '<ListAllMyBucketsResult/>' };
       const refusal = await this.onRequest(bucket, request);
       if (refusal !== undefined) return { kind: 'refused', ...refusal };
       if (request.method === 'HEAD') return { kind: 'refused', status: 404, reason: '404' };

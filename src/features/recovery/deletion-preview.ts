@@ -62,7 +62,10 @@ async function expiredIn(parts: Parts, bucket: BucketRecord): Promise<NameList> 
   return expired;
 }
 
-/** It leaves out locked versions, and delete markers, which have no data. The scan leaves out claimed ones. */
+/**
+ * It leaves out locked versions, and delete markers, which have no data. The scan itself leaves out those
+ * that wait for replication.
+ */
 function notingStore({ objects, time }: Parts, expired: NameList): WalkParts['objects'] {
   // The scan finishes the removals of a page before it lists the next one.
   const removable = new Set<string>();

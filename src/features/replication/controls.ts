@@ -109,7 +109,7 @@ export class Controls {
       );
   }
 
-  /** Requests a verification of `scope`. If too many are unfinished, it covers its whole site, or everything. */
+  /** Requests a verification of `scope`. If too many are unfinished, it covers its site, or everything. */
   async verify(scope: Scope): Promise<void> {
     const { site } = scope;
     if ((await this.#addScope(scope)) || (site !== undefined && (await this.#addScope({ site })))) return;

@@ -26,7 +26,14 @@ import { markerCause } from '../../objects/removal.ts';
 import { replicationRules } from '../../objects/replication-rules.ts';
 import { ownerHeadersOf, digestsOf, headersOf, replicaHeadersOf, versionHeadersOf } from './copy-headers.ts';
 import { cameFrom, NOT_VERSIONED } from './destination.ts';
-import { hasCopy, isOvertaken, wouldHideNullVersion, WORTH_ASKING_BYTES } from './find-copy.ts';
+import {
+  hasCopy,
+  isNullVersionThere,
+  isOvertaken,
+  isReplaced,
+  wouldHideNullVersion,
+  WORTH_ASKING_BYTES,
+} from './find-copy.ts';
 import { travelsInParts } from './part-plan.ts';
 import type { SiteAnswer, SiteDone, SiteRefusal } from './remote-site.ts';
 import {
@@ -72,17 +79,28 @@ export async function copyVersion(
   if (version === undefined) return SKIPPED;
   // The version was read from the view, so its hold exists. The bucket's settings may be older than that.
   await parts.holds?.wait({ bucket: version.bucket.name, keys: [version.key] });
-  const { bucket, key, record, destination } = version;
+  const { record, destination } = version;
   const isForwarded = record.replication === 'REPLICA' && version.isRefill !== true;
   const isOrigin = isForwarded ? cameFrom(record, destination) : 'no';
   if (isOrigin === 'yes' || (await hasCopy(parts, version)))
     return updateCopy(parts, version, isOrigin !== 'no');
+  return (await withhold(parts, version, isOrigin === 'unknown')) ?? createCopy(parts, version, signal);
+}
+
+/** Records why a version that the destination lacks is not sent. Resolves with undefined if it may be. */
+async function withhold(
+  parts: CopyParts,
+  version: AddressedVersion,
+  mayBeOrigin: boolean,
+): Promise<CopyEnding | undefined> {
+  const { bucket, key, record, destination } = version;
   if (markerCause(bucket, key, record) !== 'client') return skip(parts, version, POSSIBLE_EXPIRY);
   if (destination.refusal !== undefined) return fail(parts, version, destination.refusal);
-  if (isOrigin === 'unknown') return skip(parts, version, UNKNOWN_ORIGIN);
-  if (await isOvertaken(parts, version)) return skip(parts, version, SUPERSEDED);
-  if (await wouldHideNullVersion(version)) return fail(parts, version, NEEDS_UPGRADE);
-  return createCopy(parts, version, signal);
+  if (mayBeOrigin) return skip(parts, version, UNKNOWN_ORIGIN);
+  const overtaken = await isOvertaken(parts, version);
+  if (overtaken !== false)
+    return overtaken === true ? skip(parts, version, SUPERSEDED) : fail(parts, version, overtaken);
+  return (await wouldHideNullVersion(version)) ? fail(parts, version, NEEDS_UPGRADE) : undefined;
 }
 
 /** Resolves with undefined if the version no longer exists. */
@@ -133,8 +151,11 @@ async function createCopy(
   signal: AbortSignal,
 ): Promise<CopyEnding> {
   const { record, destination } = version;
+  // If the reply is lost, the next attempt finds the bytes, and must know that the ACL is still missing.
+  if (isRecordedAsComplete(version) || version.pendingWork === 'changes')
+    await recordCopy(parts, version, { ...nameOf(version.copy), state: 'PENDING' });
   const answer = await withoutRefusedRetention(parts, version, (sent) => sendVersion(parts, sent, signal));
-  if (answer === undefined) return SKIPPED;
+  if (answer === undefined) return gone(version);
   if (answer.kind === 'refused') return fail(parts, version, answer);
   const name = nameIn(answer, record);
   if (destination.store !== 'other' && name.version === '') return fail(parts, version, NOT_VERSIONED);
@@ -148,6 +169,12 @@ async function createCopy(
   return { kind: 'copied', bytes: record.size };
 }
 
+/** A verification has judged the older versions of the key by this one, so it must look at them again. */
+function gone({ pendingWork }: AddressedVersion): CopyEnding {
+  if (pendingWork !== undefined) return SKIPPED;
+  throw new PredastoreError('metadata-unavailable', 'the version was deleted while it was verified');
+}
+
 /** The destination has the bytes, or had them and is not to get them again. */
 async function updateCopy(
   parts: CopyParts,
@@ -158,18 +185,29 @@ async function updateCopy(
   const name = nameOf(copy);
   if (hasUnsentChange(record, rule) && !takesReplicas(rule) && isRefill !== true)
     return skip(parts, version, { ...name, ...REPLICA_CHANGE });
-  const refusal = await sendProperties(parts, version, name, outdatedProperties(parts, version, mayBeOrigin));
+  const outdated = outdatedProperties(parts, version, mayBeOrigin);
+  const refusal = await sendUnlessReplaced(parts, version, outdated);
   const isDeletedThere = record.replication === 'REPLICA' && isRefill !== true && refusal?.status === 404;
   if (refusal !== undefined && !isDeletedThere) return fail(parts, version, refusal);
   if (!isRecordedAsComplete(version)) await recordCopy(parts, version, completed(version, name));
   return pendingWork === 'changes' ? { kind: 'copied', bytes: 0 } : SKIPPED;
 }
 
+async function sendUnlessReplaced(
+  parts: CopyParts,
+  version: AddressedVersion,
+  outdated: OutdatedProperties,
+): Promise<SiteRefusal | undefined> {
+  const replaced = outdated.names.length === 0 || (await isReplaced(version));
+  if (replaced === false) return sendProperties(parts, version, nameOf(version.copy), outdated);
+  return replaced === true ? undefined : replaced;
+}
+
 function completed({ bucket, record }: AddressedVersion, name: CopyName): CopyRecord {
   return { ...name, state: 'COMPLETED', ...(hasDisabledAcl(bucket, record) && { reason: ACL_DISABLED }) };
 }
 
-function sendProperties(
+async function sendProperties(
   parts: CopyParts,
   version: AddressedVersion,
   name: CopyName,
@@ -180,12 +218,16 @@ function sendProperties(
   const names = properties.filter((property) => property !== 'acl' || keepsAcl);
   const versionId = name.version === '' ? undefined : (name.version ?? version.record.versionId);
   const target = { to, key, versionId, bucketOwner: bucket.account, mayShorten: !isVerification };
-  return withoutRefusedRetention(parts, version, (accepted) => {
+  const refusal = await withoutRefusedRetention(parts, version, (accepted) => {
     // An empty retention would remove the one that the destination has.
     const isLeftOut = accepted.record.retention !== version.record.retention;
     const sent = names.filter((property) => property !== 'retention' || !isLeftOut);
     return sendChanges({ ...target, record: propertiesToSend(accepted, isVerification) }, sent);
   });
+  // Not every operation finds a null version by its internal id.
+  if (refusal?.status !== 404 || versionId === NULL_VERSION || !(await isNullVersionThere(version)))
+    return refusal;
+  return sendProperties(parts, version, { version: NULL_VERSION }, { names, isVerification });
 }
 
 /**

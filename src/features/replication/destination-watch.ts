@@ -43,17 +43,16 @@ export class DestinationWatch {
     this.#parts = parts;
     this.#known = new KnownDestinations({
       values: parts.values,
-      bucketIds: () => this.#buckets.map(({ id }) => id),
+      buckets: () => this.#buckets,
     });
   }
 
   /** Every description passes through this watch, so no copy is recorded for an unknown bucket. */
   destinationsAt(site: RemoteSite): Destinations {
-    const { clock, logger } = this.#parts;
+    const { clock } = this.#parts;
     const onDescribed = (target: Target, destination: Destination) =>
       this.#note(site.config.name, target, destination);
-    const destinations =
-      this.#descriptions.get(site) ?? new Destinations({ site, clock, logger, onDescribed });
+    const destinations = this.#descriptions.get(site) ?? new Destinations({ site, clock, onDescribed });
     this.#descriptions.set(site, destinations);
     return destinations;
   }
@@ -79,7 +78,8 @@ export class DestinationWatch {
       const destination = await this.destinationsAt(site).describe(target, 'new');
       if (destination.refusal !== undefined)
         problem ??= `the bucket ${target.to} at ${name} answers ${destination.refusal.reason}`;
-      else if (identityOf(destination) === undefined && (await this.#known.has(name, target)))
+      else if (destination.failure !== undefined) problem ??= `ListBuckets fails: ${destination.failure}`;
+      else if (identityOf(destination) === undefined && (await this.#known.hasIdentity(name, target)))
         problem ??= `${name} no longer lists the bucket ${target.to}. Its key needs s3:ListAllMyBuckets.`;
     });
     return problem;
@@ -126,7 +126,8 @@ export class DestinationWatch {
     const value = Buffer.from(createHash('sha256').update(`${endpoint} ${id}`).digest('hex'));
     const kept = await values.read(key);
     const isKnown = kept !== undefined && value.equals(kept.payload);
-    const hasMoved = kept !== undefined && !isKnown;
+    // A new site has no rules yet. A restore of this cluster keeps them, and loses what the watch has stored.
+    const hasMoved = !isKnown && (kept !== undefined || [...this.#targetsAt(name)].length > 0);
     // In this order, the next leader repeats an interrupted request.
     if (hasMoved) await controls.verify({ site: name });
     if (!isKnown) await values.write({ key, value, expectedSequence: kept?.sequence ?? 0 });

@@ -33,6 +33,8 @@ export interface Destination {
   readonly createdMs?: number;
   /** See METADATA_EPOCH_HEADER. Releases up to 0.7.0 do not send it. */
   readonly epoch?: string;
+  /** Why `createdMs` is absent, unless the store has refused to tell. */
+  readonly failure?: string;
   /** Why nothing may be sent to the bucket. */
   readonly refusal?: SiteRefusal;
 }
@@ -50,7 +52,7 @@ export interface Target {
   readonly to: string;
 }
 
-export interface DestinationsParts extends Pick<Runtime, 'clock' | 'logger'> {
+export interface DestinationsParts extends Pick<Runtime, 'clock'> {
   readonly site: Pick<RemoteSite, 'bucket'>;
   /** Gets each description before it is used. */
   readonly onDescribed: (target: Target, destination: Destination) => Promise<void>;
@@ -105,25 +107,25 @@ export class Destinations {
     if (answer.kind === 'refused' && answer.reason === 'NoSuchBucket')
       return { store: 'other', refusal: answer };
     this.#listing ??= this.#listBuckets().finally(() => (this.#listing = undefined));
-    const createdMs = (await this.#listing).get(name);
-    return createdMs === undefined ? { store: 'other' } : { store: 'other', createdMs };
+    try {
+      const createdMs = (await this.#listing).get(name);
+      return createdMs === undefined ? { store: 'other' } : { store: 'other', createdMs };
+    } catch (error) {
+      // Versions are still sent, because a proxy may never pass this request on.
+      return { store: 'other', failure: messageOf(error) };
+    }
   }
 
-  /** The creation times by name. Replication also works if the key or a proxy does not allow this request. */
+  /** The creation times by name. */
   async #listBuckets(): Promise<ReadonlyMap<string, number>> {
-    try {
-      const answer = await this.#parts.site.bucket('').send({ method: 'GET' });
-      if (answer.kind === 'refused') return new Map();
-      const buckets =
-        parseXml(answer.text, 'ListAllMyBucketsResult').child('Buckets')?.children('Bucket') ?? [];
-      const times = buckets.map(
-        (one) => [one.child('Name')?.text ?? '', Date.parse(one.child('CreationDate')?.text ?? '')] as const,
-      );
-      return new Map(times.filter(([, createdMs]) => !Number.isNaN(createdMs)));
-    } catch (error) {
-      this.#parts.logger.debug('the buckets of a site cannot be listed', { reason: messageOf(error) });
-      return new Map();
-    }
+    const answer = await this.#parts.site.bucket('').send({ method: 'GET' });
+    if (answer.kind === 'refused') return new Map();
+    const buckets =
+      parseXml(answer.text, 'ListAllMyBucketsResult').child('Buckets')?.children('Bucket') ?? [];
+    const times = buckets.map(
+      (one) => [one.child('Name')?.text ?? '', Date.parse(one.child('CreationDate')?.text ?? '')] as const,
+    );
+    return new Map(times.filter(([, createdMs]) => !Number.isNaN(createdMs)));
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { isLaterVersion, NULL_VERSION } from '../../base/core/ids.ts';
 import { versionsOfKey } from '../../objects/read/find-record.ts';
-import type { SiteAnswer } from './remote-site.ts';
+import type { SiteAnswer, SiteRefusal } from './remote-site.ts';
 import { copyAt, type AddressedVersion, type CopyParts, type VersionToCopy } from './version-to-copy.ts';
 
 /** Sending a smaller version costs about as much as asking for it. */
@@ -28,21 +28,43 @@ export async function hasCopy(
 
 /** Unless the bucket is younger than the version, only its own clients or rules can have removed the copy. */
 async function isLost(version: AddressedVersion, copyId: string): Promise<boolean> {
-  const isYounger = (version.destination.createdMs ?? 0) > Date.parse(version.record.modified);
-  return copyId !== '' && isYounger && !(await hasVersion(version, copyId));
+  const { destination, remote, key, record } = version;
+  const { createdMs = destination.failure === undefined ? 0 : Infinity } = destination;
+  if (createdMs <= Date.parse(record.modified)) return false;
+  if (copyId !== '') return !(await hasVersion(version, copyId));
+  return (
+    record.deleteMarker !== true &&
+    !hasNewerCopy(version) &&
+    isEmpty(await remote.send({ method: 'HEAD', key }))
+  );
+}
+
+/** Whether a store without versions now has another object in the place of the copy. */
+export async function isReplaced(version: AddressedVersion): Promise<boolean | SiteRefusal> {
+  const { remote, key, record, arns, copy } = version;
+  if (copy?.version !== '') return false;
+  if (hasNewerCopy(version)) return true;
+  const served = await remote.send({ method: 'HEAD', key });
+  if (served.kind === 'refused' && isDenied(served)) return unlessCurrent(version, served);
+  return !isCopyOf(served, record, arns);
+}
+
+function hasNewerCopy({ arns, newerCopies }: AddressedVersion): boolean {
+  return arns.some((arn) => newerCopies.has(arn));
 }
 
 /** Whether a store that orders by arrival has a newer version, which this one would hide or replace. */
 export async function isOvertaken(
   parts: Pick<CopyParts, 'metadata'>,
   version: AddressedVersion,
-): Promise<boolean> {
+): Promise<boolean | SiteRefusal> {
   const { destination, remote, key, record, copy } = version;
   if (destination.store !== 'other') return false;
   // If the store has lost this copy, it may have lost the newer ones too, whatever their records say.
   const verdict = (copy?.version ?? '') === '' ? isOvertakenByRecords(version) : undefined;
   if (verdict !== undefined) return verdict;
   const served = await remote.send({ method: 'HEAD', key });
+  if (served.kind === 'refused' && isDenied(served)) return unlessCurrent(version, served);
   if (isEmpty(served)) return false;
   const original = await originalOf(parts, version, served);
   if (original === undefined) return mayBeNewer(served, record);
@@ -53,13 +75,9 @@ export async function isOvertaken(
  * Undefined if the records cannot tell. First attempts are made in order. Before a later one, an expiry or a
  * discard may have removed the record of a newer copy, and both leave a delete marker.
  */
-function isOvertakenByRecords({
-  record,
-  arns,
-  newerCopies,
-  isKeyDeleted,
-}: AddressedVersion): boolean | undefined {
-  if (arns.some((arn) => newerCopies.has(arn))) return true;
+function isOvertakenByRecords(version: AddressedVersion): boolean | undefined {
+  const { record, arns, isKeyDeleted } = version;
+  if (hasNewerCopy(version)) return true;
   const isFirstAttempt = record.replication === 'PENDING' && copyAt(record, arns) === undefined;
   return isFirstAttempt || !isKeyDeleted ? false : undefined;
 }
@@ -77,10 +95,21 @@ async function hasVersion({ remote, key, record }: AddressedVersion, versionId: 
 async function isUpToDate(parts: Pick<CopyParts, 'metadata'>, version: AddressedVersion): Promise<boolean> {
   const { remote, key, record, arns } = version;
   const served = await remote.send({ method: 'HEAD', key });
+  if (isDenied(served)) return false;
   if (record.deleteMarker === true && served.kind === 'refused') return true;
   if (isCopyOf(served, record, arns)) return true;
   if (isEmpty(served) || (await originalOf(parts, version, served)) !== undefined) return false;
   return mayBeNewer(served, record);
+}
+
+/** The store does not tell what it has. AWS also answers so for a missing key, without s3:ListBucket. */
+function isDenied(served: SiteAnswer): boolean {
+  return served.kind === 'refused' && served.status !== 404;
+}
+
+/** Without knowing what the store has, only the current object may be written. */
+function unlessCurrent({ isCurrent, record }: AddressedVersion, refusal: SiteRefusal): false | SiteRefusal {
+  return isCurrent && record.deleteMarker !== true ? false : refusal;
 }
 
 /** The key has neither an object nor a delete marker. */
@@ -134,6 +163,23 @@ export async function wouldHideNullVersion({
   return (
     served.kind === 'done' && served.headers[VERSION_HEADER] === NULL_VERSION && mayBeNewer(served, record)
   );
+}
+
+/** Whether the destination has the original of this replica, and its clients know it as `null`. */
+export async function isNullVersionThere({
+  destination,
+  remote,
+  key,
+  record,
+}: AddressedVersion): Promise<boolean> {
+  if (destination.store === 'other' || record.replication !== 'REPLICA') return false;
+  const { kind, headers = {} } = await remote.send({
+    method: 'HEAD',
+    key,
+    query: { versionId: NULL_VERSION },
+  });
+  const isSameTime = headers['last-modified'] === new Date(record.modified).toUTCString();
+  return kind === 'done' && isSameTime && headers.etag === `"${record.etag}"`;
 }
 
 /** `Last-Modified` has whole seconds only. */

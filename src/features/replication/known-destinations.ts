@@ -7,32 +7,36 @@
 import { hash } from 'node:crypto';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
+import type { BucketRecord } from '../../contracts/records.ts';
 import { fields, firstVersion, mapOf, parsed, text } from '../../contracts/stored-fields.ts';
 import type { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
 import type { Destination, Target } from './destination.ts';
 
 const KEY_PREFIX = 'replication-destinations.';
 const HASH_LENGTH = 8;
+/** Stored for a bucket that gets versions before its identity is known. Any identity differs from it. */
+const UNKNOWN = 'unknown';
 const valueFields = fields({ v: firstVersion, seen: mapOf(text) }, {});
 
 type Seen = Readonly<Record<string, string>>;
 
 export interface KnownDestinationsParts {
   readonly values: Pick<KvBucket, 'read' | 'write'>;
-  /** The ids of all buckets of this site. The entries of others are dropped. */
-  readonly bucketIds: () => Iterable<string>;
+  /** All buckets of this site. The entries of others are dropped. */
+  readonly buckets: () => readonly Pick<BucketRecord, 'id'>[];
 }
 
 export class KnownDestinations {
   readonly #parts: KnownDestinationsParts;
+  readonly #hashes = new WeakMap<object, ReadonlySet<string>>();
   readonly #changes = new Limiter(1, Infinity);
 
   constructor(parts: KnownDestinationsParts) {
     this.#parts = parts;
   }
 
-  async has(site: string, target: Target): Promise<boolean> {
-    return (await this.#read(target)).seen[nameOf(site, target)] !== undefined;
+  async hasIdentity(site: string, target: Target): Promise<boolean> {
+    return ((await this.#read(target)).seen[nameOf(site, target)] ?? UNKNOWN) !== UNKNOWN;
   }
 
   /** Calls `onReplaced` before it stores another identity, so that the next leader repeats a failed call. */
@@ -42,16 +46,15 @@ export class KnownDestinations {
     destination: Destination,
     onReplaced: () => Promise<void>,
   ): Promise<void> {
-    const identity = identityOf(destination);
-    if (identity === undefined) return Promise.resolve();
+    const identity = identityOf(destination) ?? UNKNOWN;
     return this.#changes.run(async () => {
       const name = nameOf(site, target);
       const { seen, sequence } = await this.#read(target);
       const known = seen[name] ?? '';
       // During an upgrade of the destination, only some of its nodes send the epoch.
-      if (known.startsWith(identity)) return;
+      if (known.startsWith(identity) || (identity === UNKNOWN && known !== '')) return;
       if (!identity.startsWith(known)) await onReplaced();
-      const existing = new Set([...this.#parts.bucketIds()].map(shortHash));
+      const existing = this.#hashesOf(this.#parts.buckets());
       const kept = Object.entries(seen).filter(([other]) => existing.has(other.slice(0, HASH_LENGTH)));
       const value = Buffer.from(
         JSON.stringify({ v: 1, seen: { ...Object.fromEntries(kept), [name]: identity } }),
@@ -64,6 +67,12 @@ export class KnownDestinations {
       if (outcome.kind === 'conflict')
         throw new PredastoreError('metadata-unavailable', 'another node has begun to replicate');
     });
+  }
+
+  #hashesOf(buckets: readonly Pick<BucketRecord, 'id'>[]): ReadonlySet<string> {
+    const hashes = this.#hashes.get(buckets) ?? new Set(buckets.map(({ id }) => shortHash(id)));
+    this.#hashes.set(buckets, hashes);
+    return hashes;
   }
 
   async #read(target: Target): Promise<{ readonly seen: Seen; readonly sequence: number }> {

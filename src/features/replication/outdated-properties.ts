@@ -19,11 +19,9 @@ export function outdatedProperties(
   version: AddressedVersion,
   mayBeOrigin: boolean,
 ): OutdatedProperties {
-  const { bucket, record, pendingWork, copy, isCurrent } = version;
+  const { bucket, record, pendingWork, copy } = version;
   const isUntouchedOrigin = mayBeOrigin && pendingWork === undefined && copy === undefined;
   const isVerification = isRecordedAsComplete(version) || isUntouchedOrigin;
-  // A store without versions no longer has a noncurrent version.
-  if (copy?.version === '' && !isCurrent) return { names: [], isVerification };
   const names = isVerification ? verifiedProperties(parts, version) : changedProperties(version, mayBeOrigin);
   // The settings of this bucket must not change the ACL of the original.
   const omitsAcl = mayBeOrigin && hasDisabledAcl(bucket, record);

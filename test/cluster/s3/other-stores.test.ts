@@ -5,6 +5,7 @@ import {
   CompleteMultipartUploadCommand,
   CreateBucketCommand,
   CreateMultipartUploadCommand,
+  DeleteBucketCommand,
   DeleteObjectCommand,
   GetObjectCommand,
   GetObjectTaggingCommand,
@@ -178,4 +179,29 @@ withStores(
     });
   },
   60_000,
+);
+
+(hasMinio ? test : test.skip)(
+  'a bucket that was created again gets its versions back, in their order',
+  async () => {
+    const [, { client }] = stores.find(([name]) => name === 'minio');
+    const listed = async (Prefix) => {
+      const page = await client.send(new ListObjectVersionsCommand({ Bucket, Prefix }));
+      return [...(page.Versions ?? []), ...(page.DeleteMarkers ?? [])];
+    };
+    const etags = async () => (await listed('again')).map(({ ETag }) => ETag);
+    const waitingKeys = async () =>
+      (await edge.ask(1, 'AdminReplication')).by_site.find(({ site }) => site === 'minio').waiting_keys;
+    await until(async () => (await waitingKeys()) === 0, 30_000);
+    const before = await etags();
+    for (const { Key, VersionId } of await listed(''))
+      await client.send(new DeleteObjectCommand({ Bucket, Key, VersionId }));
+    await client.send(new DeleteBucketCommand({ Bucket }));
+    expect(await waitingKeys()).toBe(1);
+    await client.send(new CreateBucketCommand({ Bucket }));
+    await client.send(new PutBucketVersioningCommand({ Bucket, VersioningConfiguration }));
+    await until(async () => (await edge.ask(1, 'AdminReplication')).waiting_keys === 0, 60_000);
+    expect([before.length, await etags()]).toEqual([3, before]);
+  },
+  120_000,
 );

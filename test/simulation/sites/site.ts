@@ -156,7 +156,7 @@ export class Site {
         site,
         isDefault: true,
         bucketOf: () => this.bucket,
-        destinations: new Destinations({ site, clock, logger: silentLogger, onDescribed: async () => {} }),
+        destinations: new Destinations({ site, clock, onDescribed: async () => {} }),
         uploads: new OpenUploads({ values, prefix: name, places: 4, abort: async () => {} }),
         gate: new TransferGate(clock),
         bandwidth: new BandwidthLimit({}, clock),

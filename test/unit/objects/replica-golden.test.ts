@@ -1,11 +1,27 @@
-// The golden sample of a replica whose sender chose its time without the right to replicate.
+// The golden samples of replication: a replica whose sender chose its time without the right to replicate,
+// and a delete marker of each cause.
 
 import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import { decodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { ageStartMs } from '../../../src/objects/expiry.ts';
+import { markerCause } from '../../../src/objects/removal.ts';
+import { someBucket } from '../../support/sample-records.ts';
+
+const sample = (name) => decodeObject(readFileSync(`test/golden/replicas/${name}-v1.json`));
 
 test('the age of a stored replica counts from its arrival', () => {
-  const record = decodeObject(readFileSync('test/golden/replicas/arrived-v1.json'));
-  expect(new Date(ageStartMs(record)).toISOString()).toBe('2026-01-02T03:04:05.678Z');
+  expect(new Date(ageStartMs(sample('arrived'))).toISOString()).toBe('2026-01-02T03:04:05.678Z');
+});
+
+test.each([
+  ['client', 'client'],
+  ['expiry', 'expiry'],
+  ['discard', 'discard'],
+  ['possible-expiry', 'client'],
+])('a stored marker shows the cause %s, and outside the rules of expiry %s', (cause, outside) => {
+  const Rules = [{ ID: 'logs', Status: 'Disabled', Filter: { Prefix: 'logs/' }, Expiration: { Days: 1 } }];
+  const bucket = someBucket('photos', { settings: { lifecycle: { Rules } } });
+  const causes = ['logs/a', 'b'].map((key) => markerCause(bucket, key, sample(`marker-${cause}`)));
+  expect(causes).toEqual([cause, outside]);
 });

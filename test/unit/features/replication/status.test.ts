@@ -286,6 +286,28 @@ describe('with a replicating node', () => {
     expect([bench.received, isCaughtUp(await bench.status())]).toEqual([received, true]);
   });
 
+  test('a cluster that was restored without its notes on the sites verifies them', async () => {
+    await bench.start();
+    await bench.put('good', 'key');
+    await bench.clock.advance(10_000);
+    await bench.stop();
+    bench.values.stored.clear();
+    await bench.start();
+    await bench.clock.advance(10_000);
+    expect([bench.received, isCaughtUp(await bench.status())]).toEqual([['good/key', 'good/key'], true]);
+  });
+
+  test.each([
+    ['fails', () => fail(new PredastoreError('peer-unreachable', 'the link is down')), 'the link is down'],
+    ['is silent', () => bench.clock.sleep(8_000), 'far has not answered in time'],
+  ])('a site without a backlog is not caught up while it %s', async (_title, onRequest, problem) => {
+    await bench.start();
+    expect(isCaughtUp(await bench.status(), 'far')).toBe(true);
+    bench.onRequest = onRequest;
+    const status = await bench.status();
+    expect([isCaughtUp(status), isCaughtUp(status, 'far'), status.problem]).toEqual([false, false, problem]);
+  });
+
   test('a rule with another destination has its bucket verified, and no other', async () => {
     for (const name of ['bad', 'good']) await bench.put(name, 'key', { replication: 'COMPLETED' });
     await bench.start();

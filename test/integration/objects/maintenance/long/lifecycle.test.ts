@@ -7,6 +7,7 @@ import { AWS_CALENDAR } from '../../../../../src/objects/expiry.ts';
 import { Lifecycle, type LifecycleSources } from '../../../../../src/objects/maintenance/lifecycle.ts';
 import type { MetadataPlane } from '../../../../../src/metadata/metadata-store.ts';
 import { commitOnce, decideCommit } from '../../../../../src/objects/commit/commit-object.ts';
+import { ReplicationClaims } from '../../../../../src/objects/removal.ts';
 import { KeyLocks } from '../../../../../src/base/platform/key-locks.ts';
 import type { ObjectContext } from '../../../../../src/objects/object-context.ts';
 import { createObjectStore } from '../../../../../src/objects/stored-objects.ts';
@@ -46,6 +47,7 @@ beforeEach(async () => {
   context = {
     ...parts,
     time: timeOf(clock),
+    replicationClaims: new ReplicationClaims(),
     rules: rulesWith({ k: 2, m: 1 }),
     ring: ringWith([1, 2, 3]),
   } as unknown as ObjectContext;
@@ -125,7 +127,6 @@ function node(changes: Partial<LifecycleSources> & { readonly members?: object }
       viewedBucket: (name) => plane.viewedBucket(name),
       lifecycle: plane.lifecycle,
     },
-    objects: createObjectStore(context),
     multipart: createMultipartStore(context),
     clock,
     random: systemRandom,
@@ -134,6 +135,7 @@ function node(changes: Partial<LifecycleSources> & { readonly members?: object }
     scheduler: unlimitedScheduler(clock),
     gate: openGate(clock),
     ...changes,
+    objects: { ...createObjectStore(context), ...changes.objects },
   };
   const limits = { calendar: AWS_CALENDAR, deletionsPerSecondMax: Infinity, stopping: stop.signal };
   return { lifecycle: new Lifecycle(sources, limits), stop };
@@ -344,7 +346,6 @@ describe('an entry that changed after it was evaluated is kept', () => {
   function disturbed(disturb: (key: string) => Promise<void>): Lifecycle {
     const objects = createObjectStore(context);
     const meddling = {
-      listVersions: objects.listVersions.bind(objects),
       remove: async (request: Parameters<typeof objects.remove>[0]) => {
         await disturb(request.key);
         return objects.remove(request);
@@ -476,7 +477,6 @@ describe('passes', () => {
     let removed = 0;
     const first = node({
       objects: {
-        listVersions: objects.listVersions.bind(objects),
         remove: (request) => {
           removed += 1;
           clock.skip(10); // so that the position is written down on the way

@@ -1,0 +1,60 @@
+// Which versions lifecycle rules must leave alone for another site.
+
+import { expect, test } from '@jest/globals';
+import { claimsOf } from '../../../../src/features/replication/claims.ts';
+import { memorySites } from '../../../support/memory-sites.ts';
+import { someBucket } from '../../../support/sample-records.ts';
+import { TestClock } from '../../../support/test-clock.ts';
+
+const ARN = 'arn:aws:s3:far::photos';
+const PENDING = { replication: 'PENDING' };
+const withCopy = (replication, copy) => ({ replication, copies: { [ARN]: copy } });
+const COMPLETED = withCopy('COMPLETED', { state: 'COMPLETED' });
+const FAILED = withCopy('FAILED', { state: 'FAILED', reason: 'AccessDenied' });
+
+test.each([
+  ['a pending version', PENDING, {}],
+  ['a failed version', FAILED, {}],
+  ['a version with a pending change', withCopy('PENDING', { state: 'CHANGED' }), {}],
+  ['a pending delete marker', { ...PENDING, deleteMarker: true }, {}],
+  [
+    'a pending version whose site no longer serves the account',
+    PENDING,
+    { sites: [{ name: 'far', accounts: [] }] },
+  ],
+  ['a replicated version during a verification', COMPLETED, { verifications: [{ site: 'far' }] }],
+])('%s is claimed', async (_title, fields, situation) => {
+  expect(await isClaimed(fields, situation)).toBe(true);
+});
+
+test.each([
+  ['a replicated version', COMPLETED, {}],
+  [
+    'a replicated version while another bucket is verified',
+    COMPLETED,
+    { verifications: [{ bucket: 'other' }] },
+  ],
+  ['a superseded version', withCopy('FAILED', { state: 'SKIPPED', reason: 'Superseded' }), {}],
+  ['a version with SSE-C', { ...FAILED, customerKey: {} }, {}],
+  ['a version from before the rule', {}, {}],
+  ['the marker of an expiry', { ...PENDING, deleteMarker: true, request: 'lifecycle-0123456789abcdef' }, {}],
+  ['a pending version whose site was removed', PENDING, { sites: [] }],
+  ['a failed version whose site was removed', FAILED, { sites: [] }],
+  ['a pending version whose rule is disabled', PENDING, { Status: 'Disabled' }],
+])('%s is not claimed', async (_title, fields, situation) => {
+  expect(await isClaimed(fields, situation)).toBe(false);
+});
+
+async function isClaimed(
+  fields,
+  { sites = [{ name: 'far', accounts: ['*'] }], verifications = [], Status = 'Enabled' },
+) {
+  const Rules = [{ Status, Destination: { Bucket: ARN } }];
+  const bucket = someBucket('photos', { settings: { replication: { Role: '', Rules } } });
+  const claim = await claimsOf({
+    sites: memorySites(sites).connections,
+    controls: { unfinishedVerifications: async () => verifications },
+    clock: new TestClock(),
+  })(bucket);
+  return claim('key', { size: 1, modified: '2026-01-01T00:00:00.000Z', request: 'r', ...fields });
+}
