@@ -6,7 +6,11 @@
 //      2023.
 
 import type { AclRecord } from '../contracts/acl-record.ts';
-import type { ObjectOwnership, PublicAccessBlock } from '../contracts/bucket-settings.ts';
+import {
+  OWNERSHIP_DEFAULT,
+  type ObjectOwnership,
+  type PublicAccessBlock,
+} from '../contracts/bucket-settings.ts';
 import { parseBucketPolicy, type Policy } from './policy/document.ts';
 import type { PrincipalAliases } from './policy/principal.ts';
 import { isPublicPolicy } from './policy/public-policy.ts';
@@ -33,7 +37,6 @@ export interface BucketAccess {
   readonly plain: boolean;
 }
 
-export const OWNERSHIP_DEFAULT: ObjectOwnership = 'BucketOwnerEnforced';
 const NO_BLOCK: PublicAccessBlock = {
   BlockPublicAcls: false,
   IgnorePublicAcls: false,

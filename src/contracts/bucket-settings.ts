@@ -162,6 +162,7 @@ export type PublicAccessBlock = TypeOf<typeof publicAccessBlock>;
 
 const OWNERSHIPS = ['BucketOwnerEnforced', 'BucketOwnerPreferred', 'ObjectWriter'] as const;
 export type ObjectOwnership = (typeof OWNERSHIPS)[number];
+export const OWNERSHIP_DEFAULT: ObjectOwnership = 'BucketOwnerEnforced';
 export const storedOwnership = oneOf(...OWNERSHIPS, 'Deleted');
 
 const grant = fields({ to: text, may: oneOf('FULL_CONTROL', 'READ', 'WRITE', 'READ_ACP', 'WRITE_ACP') }, {});

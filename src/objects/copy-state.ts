@@ -4,8 +4,7 @@
 // `copies` has one entry for each destination that was attempted, and `replication` summarizes them for
 // clients. Earlier releases left `copies` out if there was only one destination.
 
-import { compileBucketAccess } from '../auth/bucket-access.ts';
-import type { ReplicationRule } from '../contracts/bucket-settings.ts';
+import { OWNERSHIP_DEFAULT, type ReplicationRule } from '../contracts/bucket-settings.ts';
 import type { BucketRecord, CopyRecord, ObjectProperties, ObjectRecord } from '../contracts/records.ts';
 
 type States = Pick<ObjectRecord, 'replication' | 'copies'>;
@@ -34,11 +33,11 @@ export function hasUnsentChange({ copies }: States, { Destination }: Replication
 
 /** Whether the version has grants to others that the ownership controls of its bucket have disabled. */
 export function hasDisabledAcl(
-  { name, account, settings }: BucketRecord,
+  { account, settings }: BucketRecord,
   { acl }: Pick<ObjectRecord, 'acl'>,
 ): boolean {
   if (acl?.grants.some(({ to }) => to !== account) !== true) return false;
-  return !compileBucketAccess(name, { ownership: settings?.ownership }).aclsEnabled;
+  return (settings?.ownership ?? OWNERSHIP_DEFAULT) === 'BucketOwnerEnforced';
 }
 
 /**

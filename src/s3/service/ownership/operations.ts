@@ -1,6 +1,6 @@
 // Handles a bucket's ownership controls, which determine who owns new objects and whether ACLs apply.
 
-import { OWNERSHIP_DEFAULT } from '../../../auth/bucket-access.ts';
+import { OWNERSHIP_DEFAULT } from '../../../contracts/bucket-settings.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
 import { malformedXml, S3Error } from '../../../contracts/s3-errors.ts';
 import { notConfigured, onBucket, storeSetting } from '../bucket-settings.ts';
