@@ -1,0 +1,43 @@
+// Random histories of two sites with the guide's rules, lifecycle, locks and faults, judged by what S3 clients see.
+// model.ts lists the promises.
+//
+// SITE_HISTORIES sets the number of histories, and SITE_FIRST_SEED the first seed. FAULTS_SEED repeats one history, and
+// adds the requests between the sites to its log.
+
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { ServiceBench } from '../../../support/service-bench.ts';
+import { runHistory } from './history.ts';
+import { replaceHttp } from './wire.ts';
+
+const count = Number(process.env['SITE_HISTORIES'] ?? 40);
+const first = Number(process.env['SITE_FIRST_SEED'] ?? 0);
+const only = process.env['FAULTS_SEED'];
+const seeds = only === undefined ? Array.from({ length: count }, (_, index) => first + index) : [only];
+
+// The bench reads files at its first refusal, which would take a varying amount of simulated time.
+beforeAll(() => new ServiceBench().refusal('HeadBucket', { Bucket: 'absent' }));
+afterAll(replaceHttp());
+
+test(
+  'no object is lost or less protected, and a site that is caught up has what its source has',
+  async () => {
+    const failures = [];
+    let firstLog;
+    let checks = 0;
+    for (const seed of seeds) {
+      const { violations, lines, timesCaughtUp } = await runHistory(seed, {
+        tracesRequests: only !== undefined,
+      });
+      checks += timesCaughtUp;
+      if (violations.length > 0) firstLog ??= [`The history of seed ${seed}:`, ...lines];
+      for (const promise of new Set(violations.map((it) => it.promise))) {
+        const { message } = violations.find((it) => it.promise === promise);
+        failures.push(`FAULTS_SEED=${seed} ${promise}: ${message}`);
+      }
+    }
+    if (failures.length > 0) throw new Error([...failures, '', ...firstLog].join('\n'));
+    // A status that never succeeds would keep every promise.
+    expect(checks).toBeGreaterThanOrEqual(seeds.length - 1);
+  },
+  120_000 + seeds.length * 5_000,
+);
