@@ -31,6 +31,13 @@ export function hasUnsentChange({ copies }: States, { Destination }: Replication
   return (copies?.[Destination.Bucket] ?? copies?.[OTHER_DESTINATIONS])?.reason === REPLICA_CHANGE.reason;
 }
 
+/** For a change during an attempt, which the entry of an unfinished copy does not show. */
+export function mayHaveUnsentChange({ copies }: States, { Destination }: ReplicationRule): boolean {
+  const copy = copies?.[Destination.Bucket];
+  const isUnfinished = copy === undefined || copy.state === 'PENDING' || copy.state === 'FAILED';
+  return (isUnfinished ? copies?.[OTHER_DESTINATIONS] : copy)?.reason === REPLICA_CHANGE.reason;
+}
+
 /** Whether the version has grants to others that the ownership controls of its bucket have disabled. */
 export function hasDisabledAcl(
   { account, settings }: BucketRecord,

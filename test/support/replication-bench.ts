@@ -64,6 +64,8 @@ export class ReplicationBench {
   onList = async () => undefined;
   /** The source buckets that may not use the site. */
   forbidden = new Set();
+  /** The source buckets that replicate to a second site, `other`. */
+  elsewhere = new Set();
   #store = new ObjectBench(this.clock);
   #chance = new SeededChance('replication');
   #node;
@@ -198,12 +200,14 @@ export class ReplicationBench {
     };
     const bucket = (name) => ({ siteName: 'far', send: (request) => send(name, request) });
     let sites = [];
+    const other = this.elsewhere.size === 0 ? [] : [{ config: { name: 'other', endpoint: '' }, bucket }];
     return {
-      refresh: async () => (sites = sites[0]?.config === this.site ? sites : [{ config: this.site, bucket }]),
+      refresh: async () =>
+        (sites = sites[0]?.config === this.site ? sites : [{ config: this.site, bucket }, ...other]),
       route: ({ name }) =>
         this.forbidden.has(name)
           ? { kind: 'refused', cause: 'site-access', siteName: 'far', reason: 'not for this account' }
-          : { kind: 'allowed', siteName: 'far', bucket: name },
+          : { kind: 'allowed', siteName: this.elsewhere.has(name) ? 'other' : 'far', bucket: name },
     };
   }
 

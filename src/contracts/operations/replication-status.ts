@@ -33,6 +33,10 @@ const bySite = list(
     site: text(255, 'Empty for rules that name no known site.'),
     ...counts,
     problem: text(8192, 'Why versions are not reaching this site; empty if there is no problem.'),
+    verifying: flag('A verification of this site has not finished.').optional(),
+    confirming: flag(
+      'The node is still asking this site for its buckets. A request that follows at once waits for the same answers.',
+    ).optional(),
   }),
   'The counts for each site.',
 );

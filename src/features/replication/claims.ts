@@ -8,7 +8,7 @@ import type { Clock } from '../../base/platform/clock.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { ReplicationClaim } from '../../objects/removal.ts';
 import { replicationRules } from '../../objects/replication-rules.ts';
-import { covers, type Controls, type Verification } from './controls.ts';
+import { unfinishedAt, type Controls } from './controls.ts';
 import type { ReplicationSites } from './sites/replication-sites.ts';
 import { statesOf } from './status/version-state.ts';
 
@@ -17,7 +17,7 @@ const CACHE_MS = 1_000;
 
 export interface ClaimParts {
   readonly sites: Pick<ReplicationSites, 'route'>;
-  readonly controls: Pick<Controls, 'unfinishedVerifications'>;
+  readonly controls: Pick<Controls, 'unfinished'>;
   readonly clock: Clock;
 }
 
@@ -26,10 +26,10 @@ export function claimsOf({
   controls,
   clock,
 }: ClaimParts): (bucket: BucketRecord) => Promise<ReplicationClaim> {
-  let cached: { readonly atMs: number; readonly read: Promise<readonly Verification[]> } | undefined;
+  let cached: { readonly atMs: number; readonly read: ReturnType<Controls['unfinished']> } | undefined;
   return async (bucket) => {
     if (cached === undefined || clock.monotonicMs() - cached.atMs >= CACHE_MS)
-      cached = { atMs: clock.monotonicMs(), read: controls.unfinishedVerifications() };
+      cached = { atMs: clock.monotonicMs(), read: controls.unfinished() };
     const verifications = await cached.read;
     return (key, record) => {
       const states = statesOf(sites, bucket, { key, record });
@@ -39,7 +39,7 @@ export function claimsOf({
         // Access to a site may have been withdrawn by mistake, or its secret may be unreadable for now.
         if (route.kind === 'refused' && route.cause !== 'site-access') return false;
         if (state !== undefined) return state.state !== 'excluded' || state.exclusion === 'no-access';
-        return verifications.some((one) => covers(one, route.siteName, bucket.name));
+        return unfinishedAt(verifications, route.siteName, bucket.name).length > 0;
       });
     };
   };

@@ -8,7 +8,7 @@ import type { Expectation, Versioned } from '../../metadata/records/commits.ts';
 import { leaseStore, type KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
-import { fields, flag } from '../../contracts/stored-fields.ts';
+import { count, fields, firstVersion, flag, list, parsed, text } from '../../contracts/stored-fields.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { recordKind, SINGLE } from '../../metadata/records/record-kind.ts';
 import { tryCompareAndSet } from '../../metadata/tables/record-table.ts';
@@ -24,8 +24,11 @@ const VERIFY_KEY = 'replication-doubt';
  * format.
  */
 const SCOPES_KEY = 'replication-scopes';
+/** Holds the `Progress`, so that a site that is down does not keep the requests for others unfinished. */
+const PROGRESS_KEY = 'replication-verified';
 /** A value has at most 4 KiB. */
 const SCOPES_MAX = 20;
+const SITES_BEHIND_MAX = 40;
 const WRITE_TRIES_MAX = 10;
 const WRITE_AGAIN_MS = 50;
 
@@ -43,7 +46,21 @@ export interface Scope {
   readonly bucket?: string;
   /** Replicas are sent even to the bucket that they came from. */
   readonly refill?: boolean;
+  /** The site was recovered, so it may lack even the versions that came from it. */
+  readonly recovered?: boolean;
 }
+
+/** The requests up to `request` are done, except at the sites in `behind`, which have their own numbers. */
+export interface Progress {
+  readonly request: number;
+  readonly behind: readonly { readonly site: string; readonly request: number }[];
+}
+
+export const NO_PROGRESS: Progress = { request: 0, behind: [] };
+const progressFields = fields(
+  { v: firstVersion, request: count, behind: list(fields({ site: text, request: count }, {})) },
+  {},
+);
 
 /** `request` grows with every request. A request is done once it or a later one is. */
 export type Verification = Scope & { readonly request: number };
@@ -53,6 +70,7 @@ export interface ControlState {
   readonly verifyRequest: number;
   /** May include some that are done. */
   readonly verifications: readonly Verification[];
+  readonly progress: Progress;
 }
 
 type Values = Pick<KvBucket, 'read' | 'write'>;
@@ -80,7 +98,8 @@ export class Controls {
     if ((await this.#get(SCOPES_KEY))?.revision !== scopes?.revision) return this.read();
     const verifications = [{ request: verify?.revision ?? 0 }, ...verificationsIn(scopes)];
     const verifyRequest = Math.max(...verifications.map(({ request }) => request));
-    return { verifyRequest, verifications };
+    const progress = parsed(progressFields, (await this.#get(PROGRESS_KEY))?.record) ?? NO_PROGRESS;
+    return { verifyRequest, verifications, progress };
   }
 
   /** Reads the record from the local view, so the caller passes a metadata barrier first. */
@@ -96,13 +115,11 @@ export class Controls {
   async request({ action, refill }: RequestOf<'AdminReplication'>): Promise<void> {
     if (refill !== undefined && action !== 'verify')
       throw invalidRequest('`refill` needs the action `verify`.');
-    if (action === 'verify') await this.#write(VERIFY_KEY, 'requested');
-    else if (action !== undefined) {
+    if (action === 'verify' && refill === undefined) await this.#write(VERIFY_KEY, 'requested');
+    if (action === 'pause' || action === 'resume') {
       await this.#write(PAUSED_KEY, action === 'pause' ? 'paused' : '');
       await this.#recordPause();
     }
-    // Written last: a leader of an earlier release records the revision of VERIFY_KEY as done, but does not
-    // refill.
     if (refill !== undefined && !(await this.#addScope({ ...refill, refill: true })))
       throw invalidRequest(
         `${SCOPES_MAX} refills or verifications are unfinished. Wait for them, then refill a whole site at once.`,
@@ -111,15 +128,25 @@ export class Controls {
 
   /** Requests a verification of `scope`. If too many are unfinished, it covers its site, or everything. */
   async verify(scope: Scope): Promise<void> {
-    const { site } = scope;
-    if ((await this.#addScope(scope)) || (site !== undefined && (await this.#addScope({ site })))) return;
+    const { bucket: _bucket, ...wholeSite } = scope;
+    if ((await this.#addScope(scope)) || (await this.#addScope(wholeSite))) return;
     await this.request({ action: 'verify' });
   }
 
-  /** As of the checkpoint that the leader wrote last. */
-  async unfinishedVerifications(): Promise<readonly Verification[]> {
+  /** Like `read`, without the requests that are done everywhere by the leader's last checkpoint. */
+  async unfinished(): Promise<Omit<ControlState, 'verifyRequest'>> {
     const { sequence: done } = await this.#lease.position();
-    return (await this.read()).verifications.filter(({ request }) => request > done);
+    const { verifications, progress } = await this.read();
+    return { verifications: verifications.filter(({ request }) => request > done), progress };
+  }
+
+  /** With too many sites behind, the requests stay unfinished for all. */
+  async noteProgress(progress: Progress): Promise<void> {
+    if (progress.behind.length > SITES_BEHIND_MAX) return;
+    const value = Buffer.from(JSON.stringify({ v: 1, ...progress }));
+    await this.#change(PROGRESS_KEY, (kept) =>
+      isSet(kept) && value.equals(kept.record) ? undefined : value,
+    );
   }
 
   /**
@@ -139,8 +166,11 @@ export class Controls {
   /** Returns false if the list is full. */
   async #addScope(scope: Scope): Promise<boolean> {
     const { sequence: done } = await this.#lease.position();
+    const { progress } = await this.read();
+    const isDone = ({ request, site }: Verification): boolean =>
+      request <= (site === undefined ? done : Math.max(done, doneAt(progress, site)));
     return this.#change(SCOPES_KEY, (kept) => {
-      const others = verificationsIn(kept).filter((it) => it.request > done && !isPartOf(it, scope));
+      const others = verificationsIn(kept).filter((it) => !isDone(it) && !isPartOf(it, scope));
       if (others.length >= SCOPES_MAX) return undefined;
       return Buffer.from(JSON.stringify({ v: 1, scopes: [...others, scope] }));
     });
@@ -200,11 +230,24 @@ function verificationsIn(stored: Stored): readonly Verification[] {
 }
 
 function isPartOf(part: Scope, whole: Scope): boolean {
-  return (
-    part.site === whole.site && part.bucket === (whole.bucket ?? part.bucket) && part.refill === whole.refill
-  );
+  const isSameKind = part.refill === whole.refill && part.recovered === whole.recovered;
+  return isSameKind && part.site === whole.site && part.bucket === (whole.bucket ?? part.bucket);
 }
 
-export function covers(scope: Scope, site: string, bucket: string): boolean {
-  return (scope.site ?? site) === site && (scope.bucket ?? bucket) === bucket;
+export function doneAt({ request, behind }: Progress, site: string): number {
+  return behind.find((one) => one.site === site)?.request ?? request;
+}
+
+/** The requests that a site has not finished for one bucket, or for any. */
+export function unfinishedAt(
+  { verifications, progress }: Omit<ControlState, 'verifyRequest'>,
+  site: string,
+  bucket?: string,
+): readonly Verification[] {
+  return verifications.filter(
+    (it) =>
+      it.request > doneAt(progress, site) &&
+      (it.site ?? site) === site &&
+      (bucket === undefined || (it.bucket ?? bucket) === bucket),
+  );
 }

@@ -17,6 +17,7 @@ import {
   ACL_DISABLED,
   hasDisabledAcl,
   hasUnsentChange,
+  mayHaveUnsentChange,
   REPLICA_CHANGE,
   takesReplicas,
   withCopy,
@@ -79,12 +80,22 @@ export async function copyVersion(
   if (version === undefined) return SKIPPED;
   // The version was read from the view, so its hold exists. The bucket's settings may be older than that.
   await parts.holds?.wait({ bucket: version.bucket.name, keys: [version.key] });
-  const { record, destination } = version;
-  const isForwarded = record.replication === 'REPLICA' && version.isRefill !== true;
-  const isOrigin = isForwarded ? cameFrom(record, destination) : 'no';
+  const isOrigin = await isOriginOf(version);
   if (isOrigin === 'yes' || (await hasCopy(parts, version)))
     return updateCopy(parts, version, isOrigin !== 'no');
   return (await withhold(parts, version, isOrigin === 'unknown')) ?? createCopy(parts, version, signal);
+}
+
+/**
+ * `unknown`: a replica that the destination lacks is not sent, but listed. So is one whose original is gone
+ * from a recovered site, because a client may have deleted it there.
+ */
+async function isOriginOf(version: AddressedVersion): Promise<ReturnType<typeof cameFrom>> {
+  const { record, destination, arns, isRefill, isRecovered } = version;
+  if (record.replication !== 'REPLICA' || isRefill === true) return 'no';
+  const isOrigin = cameFrom(record, destination);
+  const isInDoubt = isRecovered === true || copyAt(record, arns)?.reason === UNKNOWN_ORIGIN.reason;
+  return isOrigin === 'yes' && isInDoubt && !(await isNullVersionThere(version)) ? 'unknown' : isOrigin;
 }
 
 /** Records why a version that the destination lacks is not sent. Resolves with undefined if it may be. */
@@ -288,8 +299,13 @@ async function recordCopy(parts: CopyParts, version: AddressedVersion, result: C
   await revise(parts, version, {
     versionId: record.versionId,
     change: (properties) => {
+      // An operator has asked for a refill since this attempt began.
+      const isRefilled = properties.copies?.[rule.Destination.Bucket]?.refill !== undefined;
+      if (isRefilled && version.copy?.refill === undefined && version.isRefill !== true) return properties;
       const isOutdated = copy.state === 'COMPLETED' && JSON.stringify(properties.revised) !== sent;
-      const outdated = hasUnsentChange(properties, rule) ? REPLICA_CHANGE : ({ state: 'CHANGED' } as const);
+      const outdated = mayHaveUnsentChange(properties, rule)
+        ? REPLICA_CHANGE
+        : ({ state: 'CHANGED' } as const);
       return withCopy(properties, rule, isOutdated ? { ...copy, ...outdated } : copy, rules);
     },
   });

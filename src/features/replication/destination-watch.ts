@@ -15,7 +15,7 @@ import { inParallel } from '../../base/platform/parallel.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Controls } from './controls.ts';
 import { Destinations, type Destination, type Target } from './destination.ts';
-import { identityOf, KnownDestinations } from './known-destinations.ts';
+import { KnownDestinations, type Place } from './known-destinations.ts';
 import type { RemoteSite } from './remote-site.ts';
 import type { ReplicationSites } from './sites/replication-sites.ts';
 
@@ -38,12 +38,17 @@ export class DestinationWatch {
   /** The confirmations in progress. */
   readonly #confirmations = new WeakMap<RemoteSite, Promise<string | undefined>>();
   #buckets: readonly BucketRecord[] = [];
+  #sites: readonly RemoteSite[] = [];
+  #places: readonly Place[] | undefined;
 
   constructor(parts: DestinationWatchParts) {
     this.#parts = parts;
     this.#known = new KnownDestinations({
       values: parts.values,
-      buckets: () => this.#buckets,
+      places: () =>
+        (this.#places ??= this.#sites.flatMap(({ config: site }) =>
+          [...this.#targetsAt(site.name)].map((target) => ({ ...target, site })),
+        )),
     });
   }
 
@@ -51,7 +56,7 @@ export class DestinationWatch {
   destinationsAt(site: RemoteSite): Destinations {
     const { clock } = this.#parts;
     const onDescribed = (target: Target, destination: Destination) =>
-      this.#note(site.config.name, target, destination);
+      this.#note({ ...target, site: site.config }, destination);
     const destinations = this.#descriptions.get(site) ?? new Destinations({ site, clock, onDescribed });
     this.#descriptions.set(site, destinations);
     return destinations;
@@ -79,8 +84,10 @@ export class DestinationWatch {
       if (destination.refusal !== undefined)
         problem ??= `the bucket ${target.to} at ${name} answers ${destination.refusal.reason}`;
       else if (destination.failure !== undefined) problem ??= `ListBuckets fails: ${destination.failure}`;
-      else if (identityOf(destination) === undefined && (await this.#known.hasIdentity(name, target)))
-        problem ??= `${name} no longer lists the bucket ${target.to}. Its key needs s3:ListAllMyBuckets.`;
+      else {
+        const doubt = await this.#known.doubtAbout({ ...target, site: site.config }, destination);
+        problem ??= doubt;
+      }
     });
     return problem;
   }
@@ -97,13 +104,11 @@ export class DestinationWatch {
     }
   }
 
-  async #note(site: string, target: Target, destination: Destination): Promise<void> {
-    // A verification would fail every version while the new bucket has no versioning yet.
-    if (destination.refusal !== undefined) return;
-    await this.#known.note(site, target, destination, async () => {
-      const { name: bucket } = target.bucket;
-      await this.#parts.controls.verify({ site, bucket });
-      this.#parts.logger.warn('a destination was replaced or recovered, so it is verified', { site, bucket });
+  #note(place: Place, destination: Destination): Promise<void> {
+    return this.#known.note(place, destination, async (change) => {
+      const scope = { site: place.site.name, bucket: place.bucket.name };
+      await this.#parts.controls.verify(change === 'recovered' ? { ...scope, recovered: true } : scope);
+      this.#parts.logger.warn('a destination was deleted, replaced or recovered, so it is verified', scope);
     });
   }
 
@@ -111,6 +116,8 @@ export class DestinationWatch {
   async check(sites: readonly RemoteSite[], buckets: readonly BucketRecord[]): Promise<boolean> {
     const requested: boolean[] = [];
     this.#buckets = buckets;
+    this.#sites = sites;
+    this.#places = undefined;
     for (const site of sites) if (!this.#checkedSites.has(site)) requested.push(await this.#checkSite(site));
     for (const bucket of buckets)
       if (bucket.settings?.replication !== undefined) requested.push(await this.#checkRules(bucket));
@@ -144,7 +151,8 @@ export class DestinationWatch {
     );
     const before = this.#destinations.get(bucket.id) ?? now;
     const isReplaced = before.some((it) => !now.includes(it)) && now.some((it) => !before.includes(it));
-    if (isReplaced) await controls.verify({ bucket: bucket.name });
+    const added = new Set(now.filter((it) => !before.includes(it)).map((it) => it.slice(0, it.indexOf('/'))));
+    for (const site of isReplaced ? added : []) await controls.verify({ site, bucket: bucket.name });
     this.#destinations.set(bucket.id, now);
     return isReplaced;
   }

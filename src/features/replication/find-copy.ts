@@ -22,21 +22,27 @@ export async function hasCopy(
   }
   // An earlier release sent this version as if a client had written it.
   if (destination.store !== 'other') return copy.version !== '' && hasVersion(version, copy.version);
-  if (await isLost(version, copy.version)) return false;
+  if (await isLost(parts, version, copy.version)) return false;
   return !isCurrent || isUpToDate(parts, version);
 }
 
-/** Unless the bucket is younger than the version, only its own clients or rules can have removed the copy. */
-async function isLost(version: AddressedVersion, copyId: string): Promise<boolean> {
+/**
+ * If a copy is missing below newer data, and the bucket is not younger than the version, the store's own
+ * clients or rules have removed it.
+ */
+async function isLost(
+  parts: Pick<CopyParts, 'metadata'>,
+  version: AddressedVersion,
+  copyId: string,
+): Promise<boolean> {
   const { destination, remote, key, record } = version;
+  if (copyId === '') {
+    const isNewest = record.deleteMarker !== true && !hasNewerCopy(version);
+    return isNewest && isEmpty(await remote.send({ method: 'HEAD', key }));
+  }
+  if (await hasVersion(version, copyId)) return false;
   const { createdMs = destination.failure === undefined ? 0 : Infinity } = destination;
-  if (createdMs <= Date.parse(record.modified)) return false;
-  if (copyId !== '') return !(await hasVersion(version, copyId));
-  return (
-    record.deleteMarker !== true &&
-    !hasNewerCopy(version) &&
-    isEmpty(await remote.send({ method: 'HEAD', key }))
-  );
+  return createdMs > Date.parse(record.modified) || (await isOvertaken(parts, version)) === false;
 }
 
 /** Whether a store without versions now has another object in the place of the copy. */

@@ -1,66 +1,77 @@
 // Remembers, for all future leaders, which bucket each destination was when versions were sent to it.
 // docs/internals/metadata-formats.md has the format.
 //
-// The KV bucket has 1 MiB and a value 4 KiB, so names and identities are short hashes, and the source buckets
-// share 256 values.
+// The KV bucket has 1 MiB, which leases share, and a value has 4 KiB. So names and identities are short
+// hashes, and the source buckets share 256 values of a limited size.
 
 import { hash } from 'node:crypto';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
-import type { BucketRecord } from '../../contracts/records.ts';
+import type { SiteConfig } from '../../contracts/config/config.ts';
 import { fields, firstVersion, mapOf, parsed, text } from '../../contracts/stored-fields.ts';
 import type { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
 import type { Destination, Target } from './destination.ts';
 
 const KEY_PREFIX = 'replication-destinations.';
 const HASH_LENGTH = 8;
+/** About 3 KiB. The values have room for 10,000 destinations, although they fill unevenly. */
+const ENTRIES_MAX = 78;
 /** Stored for a bucket that gets versions before its identity is known. Any identity differs from it. */
 const UNKNOWN = 'unknown';
+/** Stored for a known bucket that no longer exists. */
+const GONE = 'gone';
 const valueFields = fields({ v: firstVersion, seen: mapOf(text) }, {});
 
 type Seen = Readonly<Record<string, string>>;
 
+/** A destination at a site. With another address of the site, it is another destination. */
+export interface Place extends Pick<Target, 'bucket' | 'to'> {
+  readonly site: Pick<SiteConfig, 'name' | 'endpoint' | 'id'>;
+}
+
+/** `recovered`: it is the same bucket, but its site has rebuilt its metadata. */
+type OnChange = (change: 'replaced' | 'recovered') => Promise<void>;
+
 export interface KnownDestinationsParts {
   readonly values: Pick<KvBucket, 'read' | 'write'>;
-  /** All buckets of this site. The entries of others are dropped. */
-  readonly buckets: () => readonly Pick<BucketRecord, 'id'>[];
+  /** Those that enabled rules name. The array stays the same while they do not change. */
+  readonly places: () => readonly Place[];
 }
 
 export class KnownDestinations {
   readonly #parts: KnownDestinationsParts;
-  readonly #hashes = new WeakMap<object, ReadonlySet<string>>();
+  readonly #names = new WeakMap<object, ReadonlySet<string>>();
   readonly #changes = new Limiter(1, Infinity);
 
   constructor(parts: KnownDestinationsParts) {
     this.#parts = parts;
   }
 
-  async hasIdentity(site: string, target: Target): Promise<boolean> {
-    return ((await this.#read(target)).seen[nameOf(site, target)] ?? UNKNOWN) !== UNKNOWN;
+  /** Why the stored identity does not prove that a noted `destination` is the same as before. */
+  async doubtAbout(place: Place, destination: Destination): Promise<string | undefined> {
+    const known = (await this.#read(place)).seen[nameOf(place)];
+    if (known === undefined) return 'the rules name too many destinations to keep track of them';
+    return identityOf(destination) === UNKNOWN && known !== UNKNOWN
+      ? `the bucket ${place.to} is no longer listed. The key of the site needs s3:ListAllMyBuckets.`
+      : undefined;
   }
 
-  /** Calls `onReplaced` before it stores another identity, so that the next leader repeats a failed call. */
-  note(
-    site: string,
-    target: Target,
-    destination: Destination,
-    onReplaced: () => Promise<void>,
-  ): Promise<void> {
-    const identity = identityOf(destination) ?? UNKNOWN;
+  /** Calls `onChange` before it stores another identity, so that the next leader repeats a failed call. */
+  note(place: Place, destination: Destination, onChange: OnChange): Promise<void> {
+    const identity = identityOf(destination);
+    // A verification would fail every version while a new bucket has no versioning yet.
+    if (destination.refusal !== undefined && identity !== GONE) return Promise.resolve();
     return this.#changes.run(async () => {
-      const name = nameOf(site, target);
-      const { seen, sequence } = await this.#read(target);
-      const known = seen[name] ?? '';
-      // During an upgrade of the destination, only some of its nodes send the epoch.
-      if (known.startsWith(identity) || (identity === UNKNOWN && known !== '')) return;
-      if (!identity.startsWith(known)) await onReplaced();
-      const existing = this.#hashesOf(this.#parts.buckets());
-      const kept = Object.entries(seen).filter(([other]) => existing.has(other.slice(0, HASH_LENGTH)));
-      const value = Buffer.from(
-        JSON.stringify({ v: 1, seen: { ...Object.fromEntries(kept), [name]: identity } }),
-      );
+      const name = nameOf(place);
+      const { seen, sequence } = await this.#read(place);
+      const known = seen[name];
+      const next = isNews(known, identity) ? this.#withRoom({ ...seen, [name]: identity }) : undefined;
+      if (next === undefined) return;
+      if (known !== undefined && !identity.startsWith(known))
+        await onChange(identity.startsWith(known.slice(0, HASH_LENGTH)) ? 'recovered' : 'replaced');
+      const value = Buffer.from(JSON.stringify({ v: 1, seen: next }));
       const outcome = await this.#parts.values.write({
-        key: keyOf(target),
+        key: keyOf(place),
         value,
         expectedSequence: sequence,
       });
@@ -69,30 +80,40 @@ export class KnownDestinations {
     });
   }
 
-  #hashesOf(buckets: readonly Pick<BucketRecord, 'id'>[]): ReadonlySet<string> {
-    const hashes = this.#hashes.get(buckets) ?? new Set(buckets.map(({ id }) => shortHash(id)));
-    this.#hashes.set(buckets, hashes);
-    return hashes;
+  /** An entry that no rule names stays while there is room, because its rule may return. */
+  #withRoom(seen: Seen): Seen | undefined {
+    if (Object.keys(seen).length <= ENTRIES_MAX) return seen;
+    const places = this.#parts.places();
+    const names = this.#names.get(places) ?? new Set(places.map(nameOf));
+    this.#names.set(places, names);
+    const named = Object.entries(seen).filter(([name]) => names.has(name));
+    return named.length <= ENTRIES_MAX ? Object.fromEntries(named) : undefined;
   }
 
-  async #read(target: Target): Promise<{ readonly seen: Seen; readonly sequence: number }> {
-    const stored = await this.#parts.values.read(keyOf(target));
+  async #read(place: Place): Promise<{ readonly seen: Seen; readonly sequence: number }> {
+    const stored = await this.#parts.values.read(keyOf(place));
     return { seen: parsed(valueFields, stored?.payload)?.seen ?? {}, sequence: stored?.sequence ?? 0 };
   }
 }
 
-/** Undefined if the store does not tell which bucket it is. */
-export function identityOf({ id, createdMs, epoch }: Destination): string | undefined {
-  const bucket = id ?? createdMs?.toString();
-  return bucket && shortHash(bucket) + (epoch === undefined ? '' : shortHash(epoch));
+function isNews(known: string | undefined, identity: string): boolean {
+  if (known === undefined) return identity !== GONE;
+  // During an upgrade of the destination, only some of its nodes send the epoch.
+  return identity === UNKNOWN ? known === GONE : !known.startsWith(identity);
 }
 
-function keyOf({ bucket }: Target): string {
+function identityOf({ id, createdMs, epoch, refusal }: Destination): string {
+  if (refusal?.reason === 'NoSuchBucket') return GONE;
+  const bucket = id ?? createdMs?.toString();
+  return bucket === undefined ? UNKNOWN : shortHash(bucket) + (epoch === undefined ? '' : shortHash(epoch));
+}
+
+function keyOf({ bucket }: Place): string {
   return KEY_PREFIX + shortHash(bucket.id).slice(0, 2);
 }
 
-function nameOf(site: string, { bucket, to }: Target): string {
-  return shortHash(bucket.id) + shortHash(`${site}/${to}`);
+function nameOf({ bucket, to, site: { name, endpoint, id = '' } }: Place): string {
+  return shortHash(bucket.id) + shortHash(`${name} ${endpoint} ${id} ${to}`);
 }
 
 function shortHash(value: string): string {

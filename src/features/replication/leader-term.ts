@@ -14,7 +14,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import { supervise } from '../../base/platform/task.ts';
 import type { ReplicationFeed, ChangeListener } from './change-feed.ts';
-import { covers, type Controls, type Verification } from './controls.ts';
+import { doneAt, NO_PROGRESS, unfinishedAt, type Controls, type Verification } from './controls.ts';
 import { DestinationWatch, type DestinationWatchParts } from './destination-watch.ts';
 import type { RemoteSite } from './remote-site.ts';
 import type { ScheduledVersion } from './retry-schedule.ts';
@@ -33,14 +33,14 @@ const PENDING_MARKS = ['":"PENDING"', '"state":"CHANGED"', '"replication":"REPLI
 
 export type TermAccess = Pick<
   SiteReplicatorParts,
-  'site' | 'destinations' | 'bucketOf' | 'pendingOnly' | 'isRefill'
+  'site' | 'destinations' | 'bucketOf' | 'pendingOnly' | 'isRefill' | 'isRecovered'
 >;
 
 export interface LeaderTermParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly buckets: Pick<MetadataStore['buckets'], 'list'>;
   readonly reader: VersionReader;
   readonly sites: Pick<ReplicationSites, 'refresh' | 'route'>;
-  readonly controls: Pick<Controls, 'read' | 'isPaused' | 'verify'>;
+  readonly controls: Pick<Controls, 'read' | 'isPaused' | 'verify' | 'noteProgress'>;
   readonly values: DestinationWatchParts['values'];
   readonly openFeed: (listener: ChangeListener, signal: AbortSignal) => Promise<ReplicationFeed>;
   readonly newSiteReplicator: (access: TermAccess, signal: AbortSignal) => SiteReplicator;
@@ -68,12 +68,14 @@ export class LeaderTerm {
   #buckets: ReadonlyMap<string, { readonly record: BucketRecord; readonly fingerprint: string }> = new Map();
   /** By site name: why some rule may not use the site. */
   readonly #refusals = new Map<string, string>();
+  readonly #blocked = new Set<string>();
   #feed: ReplicationFeed | undefined;
   #hasBuckets = false;
   #isPaused = false;
   #verifyRequest: number;
   #verifiedRequest: number;
   #verifications: readonly Verification[] = [];
+  #progress = NO_PROGRESS;
   #fullScanDueMs: number;
 
   /** `verifiedRequest` is the last request for a verification that any leader has completed. */
@@ -106,6 +108,15 @@ export class LeaderTerm {
 
   get isVerifying(): boolean {
     return this.#verifyRequest !== this.#verifiedRequest;
+  }
+
+  isVerifyingAt(site: string): boolean {
+    return this.#unfinished(site).length > 0;
+  }
+
+  /** The sites that an enabled rule names, but cannot use. */
+  get blockedSites(): Iterable<string> {
+    return this.#blocked;
   }
 
   problemOf(site: string): string | undefined {
@@ -165,7 +176,7 @@ export class LeaderTerm {
   async #refresh(): Promise<void> {
     const { controls, sites, buckets, clock } = this.#parts;
     // In this order, a verification covers every rule and site that was added before it was requested.
-    const { verifyRequest, verifications } = await controls.read();
+    const { verifyRequest, verifications, progress } = await controls.read();
     const all = await buckets.list();
     // The list has passed the barrier that this needs.
     const isPaused = await controls.isPaused();
@@ -187,11 +198,19 @@ export class LeaderTerm {
     this.#hasBuckets = true;
     // Only now, so that a changed bucket is not verified twice for a new request.
     this.#verifications = verifications;
+    this.#progress = progress;
     if (verifyRequest !== lastRequest) this.#startVerifications(lastRequest);
     this.#updateSites(isPaused ? [] : current);
     if (clock.monotonicMs() >= this.#fullScanDueMs) this.#fullScan();
-    const isIdle = current.every(({ config }) => this.#activeSite(config.name)?.isVerifying === false);
-    if (isIdle) this.#verifiedRequest = verifyRequest;
+    await this.#noteProgress(current.map(({ config }) => config.name));
+  }
+
+  async #noteProgress(sites: readonly string[]): Promise<void> {
+    const busy = sites.filter((site) => this.#activeSite(site)?.isVerifying !== false);
+    if (busy.length === 0) this.#verifiedRequest = this.#verifyRequest;
+    if (!sites.some((site) => !busy.includes(site) && this.isVerifyingAt(site))) return;
+    const behind = busy.map((site) => ({ site, request: doneAt(this.#progress, site) }));
+    await this.#parts.controls.noteProgress({ request: this.#verifyRequest, behind });
   }
 
   async #openFeed(): Promise<ReplicationFeed> {
@@ -211,13 +230,16 @@ export class LeaderTerm {
   #updateBuckets(replicated: readonly { readonly record: BucketRecord; readonly revision: number }[]): void {
     const before = this.#buckets;
     this.#refusals.clear();
+    this.#blocked.clear();
     this.#buckets = new Map(
       replicated.map(({ record, revision }) => {
-        const routes = record.settings?.replication?.Rules.map((rule) =>
-          this.#parts.sites.route(record, rule),
-        );
-        for (const route of routes ?? [])
-          if (route.kind === 'refused') this.#refusals.set(route.siteName, route.reason);
+        const routes = record.settings?.replication?.Rules.map((rule) => {
+          const route = this.#parts.sites.route(record, rule);
+          if (route.kind === 'allowed') return route;
+          this.#refusals.set(route.siteName, route.reason);
+          if (rule.Status === 'Enabled') this.#blocked.add(route.siteName);
+          return route;
+        });
         return [record.id, { record, fingerprint: JSON.stringify([revision, routes]) }];
       }),
     );
@@ -246,6 +268,7 @@ export class LeaderTerm {
       destinations: this.#destinations.destinationsAt(site),
       bucketOf: (id) => this.#buckets.get(id)?.record,
       isRefill: (bucket) => this.#unfinished(name, bucket).some(({ refill }) => refill === true),
+      isRecovered: (bucket) => this.#unfinished(name, bucket).some(({ recovered }) => recovered === true),
       pendingOnly: (id) => this.inventory.only(id, (counts) => (counts.get(name)?.pendingVersions ?? 0) > 0),
     };
     const replicator = this.#parts.newSiteReplicator(access, stopping.signal);
@@ -262,9 +285,10 @@ export class LeaderTerm {
     );
   }
 
-  /** The requests that cover the bucket at the site. */
-  #unfinished(site: string, { name }: BucketRecord): readonly Verification[] {
-    return this.#verifications.filter((it) => it.request > this.#verifiedRequest && covers(it, site, name));
+  /** The requests that cover the bucket, or any bucket, at the site. */
+  #unfinished(site: string, bucket?: BucketRecord): readonly Verification[] {
+    const state = { verifications: this.#verifications, progress: this.#progress };
+    return unfinishedAt(state, site, bucket?.name).filter(({ request }) => request > this.#verifiedRequest);
   }
 
   #startVerifications(afterRequest: number): void {

@@ -39,6 +39,8 @@ export interface SiteReplicatorParts extends CopyParts, Pick<Runtime, 'logger' |
   readonly pendingOnly: (bucketId: string) => ScanOptions;
   /** Whether the running verification is to send the replicas of a bucket even to their origin. */
   readonly isRefill: (bucket: BucketRecord) => boolean;
+  /** Whether the running verification is to ask even the origin of a replica for it. */
+  readonly isRecovered: (bucket: BucketRecord) => boolean;
   readonly onResult: (ending: CopyEnding) => void;
 }
 
@@ -160,6 +162,7 @@ export class SiteReplicator {
   #copiesOf(bucket: BucketRecord, { key, record }: Version, verify: boolean): readonly Copy[] {
     const { sites, site } = this.#parts;
     const isRefill = verify && this.#parts.isRefill(bucket);
+    const isRecovered = verify && this.#parts.isRecovered(bucket);
     const rules = replicationRules(bucket, key, record);
     return rules.flatMap((rule) => {
       const pendingWork = pendingFor(bucket, record, rule, rules);
@@ -171,7 +174,7 @@ export class SiteReplicator {
       if (pendingWork === undefined && !(verify && wasAttempted)) return [];
       const route = sites.route(bucket, rule, record);
       if (route.kind !== 'allowed' || route.siteName !== site.config.name) return [];
-      return [{ bucket, key, record, rule, to: route.bucket, pendingWork, isRefill }];
+      return [{ bucket, key, record, rule, to: route.bucket, pendingWork, isRefill, isRecovered }];
     });
   }
 

@@ -43,6 +43,8 @@ export interface VersionToCopy extends ObjectLocator {
   readonly pendingWork: PendingWork | undefined;
   /** An operator asked to send replicas even to the bucket that they came from. */
   readonly isRefill?: boolean;
+  /** The destination was recovered, so it may have lost the originals of the replicas that are here. */
+  readonly isRecovered?: boolean;
   /** The rule that replicates the version to this destination. */
   readonly rule: ReplicationRule;
   /** Name of the destination bucket. */

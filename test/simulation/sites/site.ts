@@ -150,6 +150,7 @@ export class Site {
         reader: new VersionReader(metadata.versions),
         pendingOnly: () => ({}),
         isRefill: () => this.isRefill,
+        isRecovered: () => false,
         objects,
         metadata,
         holds: this.holds,

@@ -23,6 +23,7 @@ import type { SavedCounts } from './saved-counts.ts';
 const PROBLEM_LENGTH_MAX = 1024;
 /** Callers wait 10 s for the reply. A longer confirmation goes on, and a later request joins it. */
 const CONFIRM_WAIT_MS = 5_000;
+const NO_ANSWER_YET = 'the site has not confirmed its buckets yet';
 
 type Reply = ReplyOf<'AdminReplication'>;
 type Summary = NonNullable<Reply['last_report']>;
@@ -104,16 +105,18 @@ export class StatusReport {
     // A verification that ends after the count may have found failures.
     await term.refresh();
     const wasVerifying = term.isVerifying;
+    const verified = sites.map(({ config }) => config.name).filter((name) => !term.isVerifyingAt(name));
     const exact = isCounted && (await term.catchUp());
     const counts = this.#countsOf(term);
     for (const { config } of sites) if (!counts.has(config.name)) counts.set(config.name, noCounts());
-    for (const name of unconfirmed.keys()) mergeCounts(counts, new Map([[name, ONE_KEY]]), Math.max);
+    for (const name of [...unconfirmed.keys(), ...term.blockedSites])
+      mergeCounts(counts, new Map([[name, ONE_KEY]]), Math.max);
     const verifying = wasVerifying || term.isVerifying;
-    const summary = summaryOf(
-      counts,
-      exact && !verifying,
-      (site) => unconfirmed.get(site) ?? term.problemOf(site),
-    );
+    const summary = summaryOf(counts, exact && !verifying, (site) => ({
+      problem: (unconfirmed.get(site) ?? term.problemOf(site) ?? '').slice(0, PROBLEM_LENGTH_MAX),
+      verifying: verifying && (!verified.includes(site) || term.isVerifyingAt(site)),
+      confirming: unconfirmed.get(site) === NO_ANSWER_YET,
+    }));
     const problem = summary.by_site.find((site) => site.problem !== '')?.problem ?? '';
     return { state: stateOf(term), ...summary, exact, verifying, problem };
   }
@@ -131,7 +134,7 @@ export class StatusReport {
     const confirm = async (site: RemoteSite): Promise<void> => {
       const { name } = site.config;
       const hasBacklog = (counts.get(name)?.pendingKeys ?? 0) > 0;
-      unconfirmed.set(name, hasBacklog ? undefined : `${name} has not answered in time`);
+      unconfirmed.set(name, hasBacklog ? undefined : NO_ANSWER_YET);
       if (hasBacklog) return;
       const problem = await term.confirm(site);
       if (problem === undefined) unconfirmed.delete(name);
@@ -152,7 +155,7 @@ export class StatusReport {
     } as const;
     const hasRules = (await buckets.list()).some(({ record }) => record.settings?.replication !== undefined);
     return hasRules
-      ? { ...status, last_report: summaryOf(await saved.load(), false, () => undefined) }
+      ? { ...status, last_report: summaryOf(await saved.load(), false, () => ({ problem: '' })) }
       : status;
   }
 
@@ -180,13 +183,13 @@ function stateOf({ isPaused }: LeaderTerm): 'paused' | 'copying' {
 function summaryOf(
   sites: SiteCounts,
   isFinal: boolean,
-  problemOf: (site: string) => string | undefined,
+  activityOf: (site: string) => Pick<Summary['by_site'][number], 'problem' | 'verifying' | 'confirming'>,
 ): Summary {
   const total = fieldsOf(totalOf(sites.values()));
   const bySite = [...sites].map(([site, counts]) => ({
     site,
     ...fieldsOf(counts),
-    problem: (problemOf(site) ?? '').slice(0, PROBLEM_LENGTH_MAX),
+    ...activityOf(site),
   }));
   // Programs written for earlier releases know no other field that says "not done".
   return { ...total, waiting_keys: Math.max(total.waiting_keys, isFinal ? 0 : 1), by_site: bySite };

@@ -21,7 +21,8 @@ export const EXCLUSIONS = {
   'delete-marker': 'the rule needs DeleteMarkerReplication',
   'rule-disabled': 'the rule is disabled',
   superseded: 'the destination orders versions by arrival and already has a newer one',
-  'unknown-origin': 'the replica may have come from the destination; verify --refill sends it',
+  'unknown-origin':
+    'the destination lacks the replica, but may be its origin and have deleted it; verify --refill sends it',
   'replica-change':
     'a client has changed the tags, ACL or lock of the replica; the rule needs ReplicaModifications',
   'possible-expiry':

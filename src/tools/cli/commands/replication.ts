@@ -12,6 +12,8 @@ import { refillLost, reviewRefill } from './refill.ts';
 
 const STATES = ['pending', 'failed', 'excluded'] as const;
 const LIST_LIMIT = 1000;
+/** Each takes 5 s. */
+const CONFIRM_REQUESTS_MAX = 12;
 
 type Flags = Input<typeof REPLICATION>['flags'];
 
@@ -24,10 +26,24 @@ export function replication(input: Input<typeof REPLICATION>): Promise<number> {
     if (action === 'retry') return retry(calls, flags);
     if (action === 'pause' || action === 'resume') await calls.askAny('AdminReplication', { action });
     const code = action === 'verify' ? await verify(calls, flags) : 0;
-    const { status } = await findStatus(calls);
+    const status =
+      flags['caught-up'] === true
+        ? await confirmedStatus(calls, flags.site)
+        : (await findStatus(calls)).status;
     report(flags, status, statusLines(status));
     return flags['caught-up'] === true ? caughtUpCode(status, flags.site) : code;
   });
+}
+
+/** A node answers within seconds, although many buckets on a slow link take longer to confirm. */
+async function confirmedStatus(calls: NodeCalls, site: string | undefined): Promise<Status> {
+  for (let requests = 1; ; requests += 1) {
+    const { status } = await findStatus(calls);
+    const isConfirming = status.by_site?.some(
+      (one) => one.confirming === true && (site ?? one.site) === one.site,
+    );
+    if (isConfirming !== true || requests === CONFIRM_REQUESTS_MAX) return status;
+  }
 }
 
 /** Refuses an unknown site, because a script would wait for it forever. Only the leader lists every site. */
@@ -144,7 +160,8 @@ type Counts = Pick<
  */
 export function isCaughtUp(status: Status, site?: string): boolean {
   const counts = site === undefined ? status : status.by_site?.find((one) => one.site === site);
-  if (counts === undefined || status.exact !== true || status.verifying === true) return false;
+  if (counts === undefined || status.exact !== true || (counts.verifying ?? status.verifying) === true)
+    return false;
   const tolerated = counts.excluded?.['possible-expiry'] ?? 0;
   return counts.waiting_keys === 0 && counts.failed_versions === 0 && counts.excluded_versions === tolerated;
 }

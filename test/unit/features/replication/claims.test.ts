@@ -34,6 +34,11 @@ test.each([
     COMPLETED,
     { verifications: [{ bucket: 'other' }] },
   ],
+  [
+    'a replicated version while only another site is still verified',
+    COMPLETED,
+    { verifications: [{}], progress: { request: 5, behind: [{ site: 'down', request: 0 }] } },
+  ],
   ['a superseded version', withCopy('FAILED', { state: 'SKIPPED', reason: 'Superseded' }), {}],
   ['a version with SSE-C', { ...FAILED, customerKey: {} }, {}],
   ['a version from before the rule', {}, {}],
@@ -47,13 +52,23 @@ test.each([
 
 async function isClaimed(
   fields,
-  { sites = [{ name: 'far', accounts: ['*'] }], verifications = [], Status = 'Enabled' },
+  {
+    sites = [{ name: 'far', accounts: ['*'] }],
+    verifications = [],
+    progress = { request: 0, behind: [] },
+    Status = 'Enabled',
+  },
 ) {
   const Rules = [{ Status, Destination: { Bucket: ARN } }];
   const bucket = someBucket('photos', { settings: { replication: { Role: '', Rules } } });
   const claim = await claimsOf({
     sites: memorySites(sites).connections,
-    controls: { unfinishedVerifications: async () => verifications },
+    controls: {
+      unfinished: async () => ({
+        verifications: verifications.map((scope) => ({ request: 5, ...scope })),
+        progress,
+      }),
+    },
     clock: new TestClock(),
   })(bucket);
   return claim('key', { size: 1, modified: '2026-01-01T00:00:00.000Z', request: 'r', ...fields });

@@ -6,51 +6,61 @@ import { KnownDestinations } from '../../../../src/features/replication/known-de
 import { memoryValues } from '../../../support/replication-bench.ts';
 
 const FIRST = { store: 'predastore', id: 'first-bucket', epoch: 'first' };
+const WITHOUT_EPOCH = { ...FIRST, epoch: undefined };
+const SECOND = { ...FIRST, id: 'second-bucket' };
 const UNLISTED = { store: 'other' };
 const LISTED = { store: 'other', createdMs: 1 };
+const GONE = { store: 'other', refusal: { reason: 'NoSuchBucket' } };
+const site = { name: 'centre', endpoint: 'https://centre.invalid' };
+const placeOf = (id, to = 'photos') => ({ site, bucket: { id }, to });
 
-/** Each description goes to another leader. Returns those that count as a replacement. */
-async function replacements(values, descriptions) {
-  const bucket = { id: 'id-photos' };
-  const replaced = [];
+/** Each description goes to another leader. */
+async function changesIn(values, descriptions) {
+  const changes = [];
   for (const destination of descriptions) {
-    const known = new KnownDestinations({ values, buckets: () => [bucket] });
-    await known.note('centre', { bucket, to: 'photos' }, destination, async () => replaced.push(destination));
+    const known = new KnownDestinations({ values, places: () => [] });
+    await known.note(placeOf('id-photos'), destination, async (change) => changes.push(change));
   }
-  return replaced;
+  return changes;
 }
 
 test.each([
-  ['a bucket that was created again', [FIRST, { ...FIRST, id: 'second' }, { ...FIRST, id: 'second' }], 1],
-  ['a recovered site', [FIRST, { ...FIRST, epoch: 'second' }], 1],
-  [
-    'a site that is being upgraded',
-    [{ ...FIRST, epoch: undefined }, FIRST, { ...FIRST, epoch: undefined }],
-    0,
-  ],
-  ['another store', [LISTED, { ...LISTED, createdMs: 2 }], 1],
-  ['a bucket that got versions before it was listed', [UNLISTED, LISTED], 1],
-  ['a bucket that is not listed for a while', [LISTED, UNLISTED, LISTED], 0],
-])('%s needs this many verifications', async (_title, descriptions, count) => {
-  expect(await replacements(memoryValues(), descriptions)).toHaveLength(count);
+  ['a bucket that was created again', [FIRST, SECOND, SECOND], ['replaced']],
+  ['a recovered site', [FIRST, { ...FIRST, epoch: 'second' }], ['recovered']],
+  ['a site that is being upgraded', [WITHOUT_EPOCH, FIRST, WITHOUT_EPOCH], []],
+  ['another store', [LISTED, { ...LISTED, createdMs: 2 }], ['replaced']],
+  ['a bucket that got versions before it was listed', [UNLISTED, LISTED], ['replaced']],
+  ['a bucket that is not listed for a while', [LISTED, UNLISTED, LISTED], []],
+  ['a bucket that is deleted and returns', [UNLISTED, GONE, GONE, UNLISTED], ['replaced', 'replaced']],
+  ['a bucket that is created after its rule', [GONE, LISTED], []],
+])('%s is verified as often as it has changed', async (_title, descriptions, changes) => {
+  expect(await changesIn(memoryValues(), descriptions)).toEqual(changes);
 });
 
 test('the stored value is the golden sample', async () => {
   const values = memoryValues();
-  await replacements(values, [FIRST]);
+  await changesIn(values, [FIRST]);
   const stored = [...values.stored].map(([key, { payload }]) => [key, `${payload}\n`]);
   const sample = readFileSync('test/golden/replicas/destinations-v1.json', 'utf8');
   expect(stored).toEqual([['replication-destinations.98', sample]]);
 });
 
-test('the values have room for 10,000 buckets, and deleted ones leave them', async () => {
+/** Returns the number of places that are not kept track of. */
+async function untracked(values, places) {
+  const known = new KnownDestinations({ values, places: () => places });
+  for (const place of places) await known.note(place, FIRST, undefined);
+  return (await Promise.all(places.map((place) => known.doubtAbout(place, FIRST)))).filter(Boolean).length;
+}
+
+test('10,000 buckets are kept track of', async () => {
+  const places = Array.from({ length: 10_000 }, (_, index) => placeOf(`id-${index}`));
+  expect(await untracked(memoryValues(), places)).toBe(0);
+});
+
+test('the rules of one bucket cannot fill the KV bucket, and make room when they go', async () => {
   const values = memoryValues();
-  const largestAfter = async (prefix, length) => {
-    const buckets = Array.from({ length }, (_, index) => ({ id: prefix + index }));
-    const known = new KnownDestinations({ values, buckets: () => buckets });
-    for (const bucket of buckets) await known.note('centre', { bucket, to: 'photos' }, FIRST, undefined);
-    return Math.max(...[...values.stored.values()].map(({ payload }) => payload.length));
-  };
-  expect(await largestAfter('old-', 10_000)).toBeLessThan(3 * 1024);
-  expect(await largestAfter('new-', 3_000)).toBeLessThan(1024);
+  const many = Array.from({ length: 200 }, (_, index) => placeOf('id-photos', `to-${index}`));
+  expect(await untracked(values, many)).toBeGreaterThan(0);
+  expect(values.stored.get('replication-destinations.98').payload.length).toBeLessThan(3 * 1024);
+  expect(await untracked(values, [placeOf('id-photos')])).toBe(0);
 });

@@ -9,6 +9,7 @@ import { PredastoreError } from '../../../../src/base/core/errors.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
 import { Backlog } from '../../../../src/features/replication/backlog.ts';
+import { unfinishedAt } from '../../../../src/features/replication/controls.ts';
 import { SiteResponseError } from '../../../../src/features/replication/copy-failure.ts';
 import { Inventory } from '../../../../src/features/replication/status/inventory.ts';
 import { ReplicationMetrics } from '../../../../src/features/replication/status/replication-metrics.ts';
@@ -251,6 +252,7 @@ describe('with a replicating node', () => {
 
   test('a refill stays unfinished when a leader of an earlier release has verified everything', async () => {
     await bench.start();
+    await bench.controls.request({ action: 'verify' });
     await bench.controls.request({ action: 'verify', refill: { site: 'far' } });
     const { sequence: done } = await bench.values.read('replication-doubt');
     const { verifications } = await bench.controls.read();
@@ -286,6 +288,36 @@ describe('with a replicating node', () => {
     expect([bench.received, isCaughtUp(await bench.status())]).toEqual([received, true]);
   });
 
+  test('a refill of one bucket verifies no other', async () => {
+    await bench.start();
+    for (const bucket of ['bad', 'good']) await bench.put(bucket, 'key');
+    await bench.clock.advance(10_000);
+    bench.received.length = 0;
+    await bench.controls.request({ action: 'verify', refill: { site: 'far', bucket: 'good' } });
+    await bench.clock.advance(10_000);
+    expect(bench.received).toEqual(['good/key']);
+  });
+
+  test('a site that is down keeps no other from finishing its verification', async () => {
+    bench.elsewhere.add('bad');
+    await bench.start();
+    for (const bucket of ['bad', 'good']) await bench.put(bucket, 'key');
+    await bench.clock.advance(10_000);
+    const down = new PredastoreError('peer-unreachable', 'the link is down');
+    bench.onRequest = async (bucket) => (bucket === 'bad' ? fail(down) : undefined);
+    await bench.controls.request({ action: 'verify' });
+    await bench.clock.advance(30_000);
+    const [status, unfinished] = [await bench.status(), await bench.controls.unfinished()];
+    const verdicts = ['far', 'other'].map((site) => [
+      isCaughtUp(status, site),
+      unfinishedAt(unfinished, site).length,
+    ]);
+    expect(verdicts).toEqual([
+      [true, 0],
+      [false, 1],
+    ]);
+  });
+
   test('a cluster that was restored without its notes on the sites verifies them', async () => {
     await bench.start();
     await bench.put('good', 'key');
@@ -299,7 +331,7 @@ describe('with a replicating node', () => {
 
   test.each([
     ['fails', () => fail(new PredastoreError('peer-unreachable', 'the link is down')), 'the link is down'],
-    ['is silent', () => bench.clock.sleep(8_000), 'far has not answered in time'],
+    ['is silent', () => bench.clock.sleep(8_000), 'the site has not confirmed its buckets yet'],
   ])('a site without a backlog is not caught up while it %s', async (_title, onRequest, problem) => {
     await bench.start();
     expect(isCaughtUp(await bench.status(), 'far')).toBe(true);
@@ -362,7 +394,10 @@ describe('with a replicating node', () => {
     status.by_site.push({ ...status.by_site[0], site: 'near', excluded_versions: 0, excluded: {} });
     const verdicts = [undefined, 'far', 'near', 'unknown'].map((site) => isCaughtUp(status, site));
     expect(verdicts).toEqual([false, false, true, false]);
-    for (const doubt of [{ exact: false }, { verifying: true }])
+    const flagged = (verifying) => status.by_site.map((site) => ({ ...site, verifying }));
+    // Earlier releases do not say which site they verify.
+    const verifications = [true, undefined].map((flag) => ({ verifying: true, by_site: flagged(flag) }));
+    for (const doubt of [{ exact: false }, ...verifications])
       expect(isCaughtUp({ ...status, ...doubt }, 'near')).toBe(false);
   });
 });

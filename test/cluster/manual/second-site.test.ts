@@ -1,0 +1,94 @@
+// Two sites with the rule that replication.md prints, in both directions: a failback loses no change, and
+// lifecycle rules lose no object. The tests build on each other.
+
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { S3 } from '@aws-sdk/client-s3';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { documentedCommands } from '../../support/documented-commands.ts';
+import { Machines, type Machine } from '../../support/machines.ts';
+import { followRemedy } from '../../support/remedies.ts';
+import { until } from '../../support/until.ts';
+
+const WAIT_MS = 120_000;
+const Bucket = 'photos';
+const [RULE] = /\{.*\}/s.exec(documentedCommands('replication.md', 'Set up', 3)[2]);
+
+jest.setTimeout(2 * WAIT_MS);
+let machines: Machines;
+let edge: Machine, centre: Machine;
+
+function s3At(machine: Machine) {
+  const { region, credentials, requestHandler } = machine.s3().config;
+  return new S3({ region, credentials, endpoint: machine.endpoint, requestHandler, forcePathStyle: true });
+}
+
+async function replicate(source: Machine, name: string, destination: Machine): Promise<void> {
+  const key = await destination.json('key', 'add', '--replication', '--bucket', Bucket);
+  const secret = join(source.directory, 'secret');
+  writeFileSync(secret, key.secret_access_key, { mode: 0o600 });
+  await source.json(
+    ...['replication', 'site', 'add', name, '--endpoint', destination.endpoint, '--account', '*'],
+    ...['--site-ca', join(destination.configDir, 'ca.pem'), '--access-key-id', key.access_key_id],
+    ...['--secret-file', secret],
+  );
+  const ReplicationConfiguration = JSON.parse(RULE.replace(':centre:', `:${name}:`));
+  await s3At(source).putBucketReplication({ Bucket, ReplicationConfiguration });
+}
+
+const isCaughtUp = async (machine) =>
+  (await machine.predastore('replication', 'status', '--caught-up')).code === 0;
+const untilCaughtUp = (machine) => until(() => isCaughtUp(machine), WAIT_MS);
+const keysAt = async (machine, Prefix) =>
+  ((await s3At(machine).listObjectsV2({ Bucket, Prefix })).Contents ?? []).map(({ Key }) => Key);
+
+beforeAll(async () => {
+  machines = await Machines.create();
+  [edge, centre] = [machines.add(), machines.add()];
+  await Promise.all([edge.init(), centre.init()]);
+  for (const machine of [edge, centre])
+    await s3At(machine).createBucket({ Bucket, ObjectLockEnabledForBucket: true });
+  await Promise.all([replicate(edge, 'centre', centre), replicate(centre, 'edge', edge)]);
+});
+
+afterAll(() => machines.close());
+
+test('a failback brings the locks and tags that clients changed during the failover', async () => {
+  const object = { Bucket, Key: 'evidence' };
+  await s3At(edge).putObject({ ...object, Body: 'text', Tagging: 'temp=yes' });
+  await untilCaughtUp(edge);
+  await untilCaughtUp(centre);
+  await edge.stop();
+  expect(await isCaughtUp(centre)).toBe(false);
+  await s3At(centre).putObjectLegalHold({ ...object, LegalHold: { Status: 'ON' } });
+  await s3At(centre).deleteObjectTagging(object);
+  await edge.start();
+  await untilCaughtUp(centre);
+  const { ObjectLockLegalHoldStatus: hold, TagCount: tags = 0 } = await s3At(edge).headObject(object);
+  expect([hold, tags]).toEqual(['ON', 0]);
+});
+
+test('expiry waits for a version that the other site lacks, and then stays at its own site', async () => {
+  const s3 = s3At(edge);
+  await s3.putObject({ Bucket, Key: 'logs/sent', Body: 'text' });
+  await untilCaughtUp(edge);
+  await edge.json('replication', 'pause');
+  await s3.putObject({ Bucket, Key: 'logs/waiting', Body: 'text' });
+  const Rules = [
+    { ID: 'logs', Status: 'Enabled', Filter: { Prefix: 'logs/' }, Expiration: { Date: new Date(0) } },
+  ];
+  await s3.putBucketLifecycleConfiguration({ Bucket, LifecycleConfiguration: { Rules } });
+  await edge.json('tasks', 'start', 'lifecycle');
+  await followRemedy(edge, 'status', 'Let replication catch up', async ({ run }) => {
+    await until(async () => (await keysAt(edge, 'logs/')).join() === 'logs/waiting', WAIT_MS);
+    await edge.json('replication', 'resume');
+    await untilCaughtUp(edge);
+    await run('predastore tasks start lifecycle');
+  });
+  await edge.json('replication', 'verify');
+  await untilCaughtUp(edge);
+  expect([await keysAt(edge, 'logs/'), await keysAt(centre, 'logs/')]).toEqual([
+    [],
+    ['logs/sent', 'logs/waiting'],
+  ]);
+});
