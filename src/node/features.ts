@@ -33,6 +33,7 @@ import { startStorageClasses } from '../features/storage-classes/start-storage-c
 import { startSts } from '../features/sts/start-sts.ts';
 import { startTraffic } from '../features/traffic/start-traffic.ts';
 import { startWebhooks } from '../features/webhooks/start-webhooks.ts';
+import { watchForDuplicate } from '../cluster/duplicate-process.ts';
 import type { OperationTable, ServiceParts } from '../s3/service/handler.ts';
 import type { RunningParts } from './running-parts.ts';
 import { SITES } from '../features/replication/sites/site-table.ts';
@@ -56,6 +57,7 @@ const FEATURES = {
   // The object store and its maintenance need these.
   metadata: { kms: startKms, keys: startKeys, 'access log': startAccessLog },
   objects: {
+    'duplicate process': watchForDuplicate,
     roles: startRoles,
     replication: startReplication,
     webhooks: startWebhooks,

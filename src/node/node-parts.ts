@@ -25,6 +25,7 @@ import { CapacityPublisher } from '../cluster/layout/capacity-publisher.ts';
 import { startMember } from '../cluster/layout/start-layout.ts';
 import type { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
 import { onShutdownNotice, announceShutdown } from '../cluster/shutdown-notices.ts';
+import { requireOnlyProcess } from '../cluster/duplicate-process.ts';
 import { ClusterMembership, requirePinnedKey } from '../cluster/membership.ts';
 import type { NodeKeys } from '../storage/data-directory/node-keys.ts';
 import type { NodeSettings } from '../contracts/config/node-settings.ts';
@@ -129,6 +130,7 @@ export class NodeParts {
     );
     this.#recovery = await this.#withClusterKeyCheck(keys, () => this.#finishRecovery(bus, keys));
     const metadata = await this.#withClusterKeyCheck(keys, () => this.#startMetadata(bus, keys.clusterKey));
+    await requireOnlyProcess(bus, this.#settings.node.id);
     await this.#parts.start(
       'layout',
       () => this.#layout.follow(metadata.members),

@@ -30,6 +30,11 @@ const finding = declareFindings({
     meaning: 'Clients of the shared NATS system get no answer from a node.',
     remedy: 'Start the servers of that system, or correct the login and the permissions of the node.',
   },
+  'node-duplicated': {
+    severity: 'critical',
+    meaning: 'Two processes have served as the same node, as after a machine was cloned.',
+    remedy: 'Stop the one that started later, and keep its disks. Then restart the other.',
+  },
   'certificate-expired': {
     severity: 'critical',
     meaning: 'Clients refuse the S3 certificate of a node.',
@@ -111,6 +116,9 @@ export function nodeFindingsOf(nodes: readonly NodeObservation[], nowMs: number)
     ...shared('overloaded', 'Requests are refused by', (status) => status.pressure),
     ...shared('vault-unavailable', 'Vault cannot be used by', (status) => status.vault_problem),
     ...shared('shared-nats-unavailable', 'Shared NATS is not served by', (one) => one.shared_nats_problem),
+    ...shared('node-duplicated', 'Check the machines of', (one) =>
+      one.duplicated === true ? 'two processes have served under this id.' : [],
+    ),
     ...shared('clock-wrong', 'Check the time on', (status) => status.clock_problem),
     ...nodes.flatMap((node) => detected(certificateFinding(node, nowMs), viewFinding(node))),
     ...shared('deletions-held', 'Held on', (status) => holdsOf(status, false)),

@@ -208,6 +208,7 @@ export const adminStatus = operation('AdminStatus', {
       1024,
       'How wrong its clock is; absent unless the other machines show that it is.',
     ).optional(),
+    duplicated: flag('Another process has started as this node while one was running.').optional(),
     deletion_holds: deletionHolds,
     view_problem: text(1024, 'Why the node cannot read from its metadata view; absent if it can.').optional(),
     view_damaged: flag('Its view is corrupt or differs from another one; absent if it is sound.').optional(),

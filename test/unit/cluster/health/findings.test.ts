@@ -63,6 +63,7 @@ const CASES = Object.entries({
     ['overloaded', first({ pressure: 'memory is short' })],
     ['vault-unavailable', { all: { vault_problem: 'it is sealed' } }],
     ['shared-nats-unavailable', first({ shared_nats_problem: 'the connection was lost' })],
+    ['node-duplicated', first({ duplicated: true })],
     ['certificate-expired', first({ certificate_expires: inDays(-1) })],
     ['objects-lost', first({ lost_objects: 1 })],
     ['objects-unavailable', first({ unavailable_objects: 1 })],
