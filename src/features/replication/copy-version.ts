@@ -95,7 +95,9 @@ async function isOriginOf(version: AddressedVersion): Promise<ReturnType<typeof 
   if (record.replication !== 'REPLICA' || isRefill === true) return 'no';
   const isOrigin = cameFrom(record, destination);
   const isInDoubt = isRecovered === true || copyAt(record, arns)?.reason === UNKNOWN_ORIGIN.reason;
-  return isOrigin === 'yes' && isInDoubt && !(await isNullVersionThere(version)) ? 'unknown' : isOrigin;
+  return isOrigin === 'yes' && isInDoubt && (await isNullVersionThere(version)) !== true
+    ? 'unknown'
+    : isOrigin;
 }
 
 /** Records why a version that the destination lacks is not sent. Resolves with undefined if it may be. */
@@ -236,8 +238,8 @@ async function sendProperties(
     return sendChanges({ ...target, record: propertiesToSend(accepted, isVerification) }, sent);
   });
   // Not every operation finds a null version by its internal id.
-  if (refusal?.status !== 404 || versionId === NULL_VERSION || !(await isNullVersionThere(version)))
-    return refusal;
+  const isNull = refusal?.status === 404 && versionId !== NULL_VERSION && (await isNullVersionThere(version));
+  if (isNull !== true) return isNull === false ? refusal : isNull;
   return sendProperties(parts, version, { version: NULL_VERSION }, { names, isVerification });
 }
 

@@ -172,20 +172,14 @@ export async function wouldHideNullVersion({
 }
 
 /** Whether the destination has the original of this replica, and its clients know it as `null`. */
-export async function isNullVersionThere({
-  destination,
-  remote,
-  key,
-  record,
-}: AddressedVersion): Promise<boolean> {
+export async function isNullVersionThere(version: AddressedVersion): Promise<boolean | SiteRefusal> {
+  const { destination, remote, key, record } = version;
   if (destination.store === 'other' || record.replication !== 'REPLICA') return false;
-  const { kind, headers = {} } = await remote.send({
-    method: 'HEAD',
-    key,
-    query: { versionId: NULL_VERSION },
-  });
-  const isSameTime = headers['last-modified'] === new Date(record.modified).toUTCString();
-  return kind === 'done' && isSameTime && headers.etag === `"${record.etag}"`;
+  const served = await remote.send({ method: 'HEAD', key, query: { versionId: NULL_VERSION } });
+  // A delete marker answers 405.
+  if (served.kind === 'refused') return isDenied(served) && served.status !== 405 ? served : false;
+  const isSameTime = served.headers['last-modified'] === new Date(record.modified).toUTCString();
+  return isSameTime && served.headers.etag === `"${record.etag}"`;
 }
 
 /** `Last-Modified` has whole seconds only. */

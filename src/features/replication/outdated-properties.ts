@@ -45,16 +45,15 @@ function changedProperties(version: AddressedVersion, mayBeOrigin: boolean): rea
  */
 function verifiedProperties(
   parts: Pick<CopyParts, 'clock'>,
-  { bucket, record, destination, rule, isRefill }: AddressedVersion,
+  { record, destination, rule, isRefill }: AddressedVersion,
 ): readonly RevisedProperty[] {
   const sendsChanges = record.replication !== 'REPLICA' || isRefill === true || takesReplicas(rule);
   if (!sendsChanges || destination.store !== 'predastore') return [];
   const names: RevisedProperty[] = ['tags', 'acl'];
   if (record.legalHold === 'ON') names.push('legalHold');
   if (record.retention !== undefined && !hasExpired(parts, record)) names.push('retention');
-  return names.filter(
-    (name) => record.revised?.[name] !== undefined || (name === 'acl' && hasDisabledAcl(bucket, record)),
-  );
+  const sentAfterBytes = unsentProperties(record);
+  return names.filter((name) => sentAfterBytes.includes(name));
 }
 
 function revisedProperties({ revised = {} }: Version): readonly RevisedProperty[] {
@@ -76,10 +75,8 @@ export function unsentProperties(record: Version): readonly RevisedProperty[] {
  */
 export function propertiesToSend({ bucket, record }: AddressedVersion, isVerification: boolean): Version {
   const revised = { ...record.revised };
-  for (const name of isVerification ? (['tags', 'acl'] as const) : []) {
-    const time = revised[name];
-    if (time !== undefined) revised[name] = shifted(time, -1);
-  }
+  for (const name of isVerification ? (['tags', 'acl'] as const) : [])
+    revised[name] = shifted(revised[name] ?? record.modified, -1);
   if (!hasDisabledAcl(bucket, record)) return { ...record, revised };
   const { acl: _disabled, ...others } = record;
   return { ...others, revised: { ...revised, acl: shifted(record.revised?.acl ?? record.modified, 1) } };

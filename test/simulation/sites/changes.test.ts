@@ -109,3 +109,30 @@ test('the ACL that a client gives to the replica of a null version reaches the o
   const { account } = A.bucket;
   expect(await records(A)).toMatchObject([{ acl: cannedAcl('private', account, account) }]);
 });
+
+test('a change is not taken for obsolete if the origin refuses to tell whether it has the version', async () => {
+  const { A, B } = await sitesOf(['AB', 'BA'], { bucket: { ObjectOwnership: 'ObjectWriter' } });
+  await put(A, 'before versioning');
+  await world.replicate({ ...EXISTING, ...MODIFICATIONS });
+  await world.settle();
+  const answer = A.answer.bind(A);
+  const denied = { kind: 'refused', status: 403, reason: 'AccessDenied' };
+  A.answer = (request) => (request.method === 'HEAD' ? denied : answer(request));
+  await world.run(B.ask('PutObjectAcl', { Key: 'k', ACL: 'private' }));
+  await world.settle();
+  expect((await records(B))[0].copies['arn:aws:s3:A::film']).toMatchObject({ state: 'FAILED' });
+});
+
+test('verify sends the ACL of the upload to a destination that has only the bytes', async () => {
+  const { A, B } = await sitesOf(['AB'], { bucket: { ObjectOwnership: 'ObjectWriter' } });
+  for (const site of [A, B]) await site.ask('DeletePublicAccessBlock');
+  await world.replicate();
+  const answer = B.answer.bind(B);
+  B.answer = (request) =>
+    request.query?.acl === '' ? { kind: 'done', headers: {}, text: '' } : answer(request);
+  await put(A, 'text', { ACL: 'public-read' });
+  await world.settle();
+  B.answer = answer;
+  await world.settle({ verify: true });
+  expect((await records(B))[0].acl).toEqual((await records(A))[0].acl);
+});
