@@ -214,7 +214,10 @@ export interface ReviseRequest extends VersionLocator {
    * after a conflict, so it may depend only on its arguments and the time.
    */
   readonly change: (properties: ObjectProperties, version: ObjectRecord) => ObjectProperties | undefined;
-  /** The property that the request sets. It counts as changed even if it keeps its value. */
+  /**
+   * The property that the request sets. It counts as changed even if it keeps its value, unless `change`
+   * ignores the request by returning its argument.
+   */
   readonly property?: RevisedProperty;
   /** When another site made the change, in ISO 8601 with milliseconds. */
   readonly changedAt?: string;

@@ -70,7 +70,7 @@ export function replaceRecord(
 
 function changed(
   stored: ObjectRecord,
-  { bucket, key, change, property, changedAt, requestId }: ReviseRequest,
+  { bucket, key, change, property: named, changedAt, requestId }: ReviseRequest,
   nowMs: number,
 ): ObjectRecord | undefined {
   const record = withoutFutureChanges(stored, { nowMs, changedAt });
@@ -88,8 +88,10 @@ function changed(
     revised: _revised,
     ...rest
   } = record;
-  const properties = change(propertiesOf(record), record);
+  const before = propertiesOf(record);
+  const properties = change(before, record);
   if (properties === undefined) return undefined;
+  const property = properties === before ? undefined : named;
   const request = record.deleteMarker === true ? revisedMarkerRequest(bucket, key, record) : requestId;
   const next = { ...rest, ...properties, request };
   return { ...rest, ...afterChange({ bucket, key, record, next, property, nowMs, changedAt }), request };

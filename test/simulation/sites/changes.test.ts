@@ -136,3 +136,17 @@ test('verify sends the ACL of the upload to a destination that has only the byte
   await world.settle({ verify: true });
   expect((await records(B))[0].acl).toEqual((await records(A))[0].acl);
 });
+
+test('a retention that is not applied does not give its time to the one that stays', async () => {
+  const { A } = await sitesOf(['AB'], { bucket: { ObjectLockEnabledForBucket: true } });
+  await world.replicate();
+  await put(A, 'text');
+  const retain = (day, more) => {
+    const Retention = { Mode: 'GOVERNANCE', RetainUntilDate: `2026-01-${day}T00:00:00.000Z` };
+    return world.run(A.ask('PutObjectRetention', { Key: 'k', Retention, ...more }));
+  };
+  await retain(20);
+  const [{ revised }] = await records(A);
+  await retain(10, { ReplicaModified: new Date(world.clock.nowMs()).toISOString() });
+  expect(await records(A)).toMatchObject([{ revised, retention: { until: '2026-01-20T00:00:00.000Z' } }]);
+});
