@@ -16,8 +16,8 @@ RUN if [ "$NATIVE" = on ]; then cargo build --release --locked \
  && { cat $library; sha256sum <$library | head -c 64; } >"/native/linux-$(dpkg --print-architecture | sed s/amd64/x64/)-gnu.node"; fi
 
 # Debian's nats-server is older than the one that src/net/bus/server-version.ts asks for.
-FROM golang:1.26-trixie AS nats
-RUN CGO_ENABLED=0 go install -trimpath -ldflags=-w github.com/nats-io/nats-server/v2@v2.15.3
+FROM golang:1.27-trixie AS nats
+RUN CGO_ENABLED=0 go install -trimpath -ldflags=-w github.com/nats-io/nats-server/v2@v2.15.4
 
 FROM node:24-trixie-slim AS build
 WORKDIR /build

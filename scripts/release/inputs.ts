@@ -1,4 +1,4 @@
-// Pins the Node.js and the nats-server that a release includes, and gets them into the directory of inputs:
+// Pins the Node.js and the nats-server that the packages include, and gets them into the directory of inputs:
 //
 //   node-vVERSION-linux-ARCH/        bin/node and LICENSE of the official archive with that name
 //   nats-server-VERSION-linux-ARCH   compiled from the makers' Go module
@@ -9,8 +9,8 @@
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { messageOf } from '../../src/base/core/errors.ts';
-import { SUPPLIED_SERVER } from '../../src/net/bus/server-version.ts';
-import { NAMES, type Architecture } from '../package/architectures.ts';
+import { compareVersions, SUPPLIED_SERVER } from '../../src/net/bus/server-version.ts';
+import { hostArchitecture, NAMES, type Architecture } from '../package/architectures.ts';
 import type { Programs } from '../package/assemble.ts';
 import { download, run, sha256Of } from '../package/tools.ts';
 
@@ -28,9 +28,9 @@ export const NODE = {
  */
 export const NATS_SERVER = {
   module: 'github.com/nats-io/nats-server/v2',
-  compiler: 'go1.26.8',
-  x64: '45485869305d177fa5f10fb77426f731a503066c0d40c015ad9e54eb8f00ba52',
-  arm64: '79c13d297bc9b85317812a0018c7cdee9501b5be2215f247bd277b1def4e51f2',
+  compiler: 'go1.27.5',
+  x64: '1860836bcdd1b9658abb1c711725bbe79b7729aed2f1e5dceae9608661b6ea4c',
+  arm64: '08807074aa126dc2ed3bfd3adb3e0743697076165072bae6865505a672875395',
 };
 
 export function pinnedPrograms(architecture: Architecture, inputs: string): Programs {
@@ -85,7 +85,10 @@ function unpackNode(archive: string, folder: string, work: string): string {
 export function pinnedNatsServer(architecture: Architecture, inputs: string): string {
   const file = fetchUnlessPresent(inputs, `nats-server-${SUPPLIED_SERVER}-linux-${architecture}`, (work) => {
     const { debian } = NAMES[architecture];
-    run('go', ['install', '-trimpath', '-ldflags=-w', `${NATS_SERVER.module}@v${SUPPLIED_SERVER}`], work, {
+    // The linker drops the debug information, so the compiler need not spend time on it.
+    const flags = ['-trimpath', '-gcflags=all=-dwarf=false', '-ldflags=-w'];
+    run(goCommand(work), ['install', ...flags, `${NATS_SERVER.module}@v${SUPPLIED_SERVER}`], work, {
+      GOROOT: '',
       GOTOOLCHAIN: NATS_SERVER.compiler,
       GOOS: 'linux',
       GOARCH: debian,
@@ -98,6 +101,19 @@ export function pinnedNatsServer(architecture: Architecture, inputs: string): st
     return join(work, 'bin', architecture === process.arch ? '' : `linux_${debian}`, 'nats-server');
   });
   return verified(file, NATS_SERVER[architecture]);
+}
+
+/**
+ * A `go` that obeys GOTOOLCHAIN. Those of Debian 12 and Ubuntu 22.04 are too old for that, but they can download
+ * the pinned release as a module, and verify it against Go's checksum database.
+ */
+function goCommand(work: string): string {
+  if (compareVersions(run('go', ['env', 'GOVERSION'], work).trim(), 'go1.21') >= 0) return 'go';
+  const module = `golang.org/toolchain@v0.0.1-${NATS_SERVER.compiler}.linux-${NAMES[hostArchitecture()].debian}`;
+  run('go', ['mod', 'download', '-modcacherw', module], work, { GOMODCACHE: work });
+  // The files of a module are not executable.
+  run('chmod', ['-R', 'u+x', 'bin', 'pkg/tool'], join(work, module));
+  return join(work, module, 'bin/go');
 }
 
 /** `fetch` returns the file or directory that it has made in `work`. */

@@ -24,7 +24,7 @@ import { unsuitable, programVersionOf } from './server-program.ts';
 
 const run = promisify(execFile);
 
-/** Debian has nothing newer. `doctor` warns while this is older than SUPPLIED_SERVER. */
+/** Debian has nothing newer. A node warns of this version, and no package includes it. */
 const PACKAGE_VERSION = '2.15.1-1';
 /** The SHA-256 of Debian's package, by architecture. */
 const CHECKSUMS: Readonly<Record<string, string>> = {

@@ -7,11 +7,10 @@ import { PredastoreError } from '../../base/core/errors.ts';
  * two.
  */
 const OLDEST = { major: 2, minor: 14 } as const;
-/**
- * The version that the packages and images include. Older ones may delete a stream if one of its files fails
- * to open once.
- */
-export const SUPPLIED_SERVER = '2.15.3';
+/** Older versions may delete a stream if one of its files fails to open once. */
+const OLDEST_RECOMMENDED = '2.15.3';
+/** The version that the packages and images include. */
+export const SUPPLIED_SERVER = '2.15.4';
 const VERSION = /(\d+)\.(\d+)\.(\d+)/;
 
 export const OLDEST_SERVER = `${OLDEST.major}.${OLDEST.minor}`;
@@ -31,9 +30,9 @@ export function compareVersions(a: string, b: string): number {
   return a.localeCompare(b, 'en', { numeric: true });
 }
 
-/** The version to which a server should be upgraded; undefined if it is at least that, or unknown. */
+/** The version to which a server should be upgraded; undefined if it needs no upgrade, or is unknown. */
 export function recommendedAfter(version: string): string | undefined {
-  return compareVersions(serverVersionIn(version) ?? SUPPLIED_SERVER, SUPPLIED_SERVER) < 0
+  return compareVersions(serverVersionIn(version) ?? SUPPLIED_SERVER, OLDEST_RECOMMENDED) < 0
     ? SUPPLIED_SERVER
     : undefined;
 }

@@ -10,7 +10,7 @@ import { imageSettingsOf } from '../../../scripts/package/image-settings.ts';
 import { licenceOf } from '../../../scripts/package/licences.ts';
 import { write } from '../../../scripts/package/tools.ts';
 import { billOfMaterials } from '../../../scripts/release/bill-of-materials.ts';
-import { pinnedNatsServer } from '../../../scripts/release/inputs.ts';
+import { NATS_SERVER, pinnedNatsServer } from '../../../scripts/release/inputs.ts';
 import { SUPPLIED_SERVER } from '../../../src/net/bus/server-version.ts';
 
 const inputs = mkdtempSync(join(tmpdir(), 'predastore-inputs-test-'));
@@ -70,7 +70,10 @@ test('a local input must have its pinned checksum', () => {
 });
 
 test('the Dockerfile builds the nats-server that the packages include', () => {
-  expect(readFileSync('Dockerfile', 'utf8')).toContain(`nats-server/v2@v${SUPPLIED_SERVER}\n`);
+  const dockerfile = readFileSync('Dockerfile', 'utf8');
+  expect(dockerfile).toContain(`nats-server/v2@v${SUPPLIED_SERVER}\n`);
+  // That image does not download a newer Go.
+  expect(dockerfile).toContain(`FROM golang:${/\d+\.\d+/.exec(NATS_SERVER.compiler)[0]}-`);
 });
 
 test('the images get the settings of their Dockerfiles, and no instruction is ignored', () => {

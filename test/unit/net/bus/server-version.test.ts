@@ -32,7 +32,7 @@ test.each(['2.14.10', '2.15.1', '2.15.2'])(
   },
 );
 
-test.each([SUPPLIED_SERVER, '2.15.10', '2.99.0', ''])('%j gets no such advice', (version) => {
+test.each(['2.15.3', SUPPLIED_SERVER, '2.15.10', '2.99.0', ''])('%j gets no such advice', (version) => {
   expect(recommendedAfter(version)).toBeUndefined();
 });
 
