@@ -15,7 +15,9 @@ has() { command -v "$1" >/dev/null; }
 lacks() { # WHAT [DEBIAN_PACKAGES]
   missing="$missing  - $1
 "
-  packages="$packages${2:+ $2}"
+  for package in ${2:-}; do
+    case "$packages " in *" $package "*) ;; *) packages="$packages $package" ;; esac
+  done
 }
 
 is_at_least() { # PROGRAM VERSION
@@ -67,8 +69,14 @@ has dpkg-deb || lacks dpkg-deb dpkg
 has find || lacks find findutils
 has tar || lacks tar tar
 has gzip || lacks gzip gzip
-if ! has apt-get && ! has "${NATS_SERVER_BIN:-nats-server}"; then
-  lacks 'nats-server on PATH or in NATS_SERVER_BIN, because there is no apt to download it'
+nats_version=$(sed -n "s/^export const SUPPLIED_SERVER = '\(.*\)';/\1/p" src/net/bus/server-version.ts)
+architecture=$(uname -m | sed 's/x86_64/x64/; s/aarch64/arm64/')
+if [ -n "${NATS_SERVER_BIN:-}" ]; then
+  is_at_least "$NATS_SERVER_BIN" "$nats_version" ||
+    lacks "nats-server $nats_version or newer in NATS_SERVER_BIN. Without that variable, the build compiles it with Go."
+elif [ ! -e ".cache/inputs/nats-server-$nats_version-linux-$architecture" ] && ! has go; then
+  lacks "Go, to compile nats-server $nats_version, unless NATS_SERVER_BIN names that server or a newer one" \
+    'ca-certificates golang-go'
 fi
 if [ "$target" = image ]; then
   has apt-get || [ -d .cache/inputs/debian ] || lacks "apt, to download the image's Debian packages"

@@ -1,5 +1,8 @@
-// Builds a tarball and a .deb for this machine's architecture, from the checkout as it is and with this
-// machine's nats-server. `make release` builds the same files from a commit.
+// Builds a tarball and a .deb for this machine's architecture, from the checkout as it is. `make release`
+// builds the same files from a commit.
+//
+// The nats-server is the pinned one, unless NATS_SERVER_BIN names one that is at least as new. The server of
+// `make dev` is never taken, because Debian's can delete the metadata after a passing disk error.
 //
 // The Node.js that runs this script is not included: it may have reached its end of life, and a distribution's
 // build needs that distribution's libraries.
@@ -13,28 +16,31 @@
 import { statSync } from 'node:fs';
 import { basename, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { present } from '../../src/base/core/assert.ts';
-import { silentLogger } from '../../src/base/platform/log.ts';
-import { ensureNatsServer } from '../../src/cluster/nats-server/nats-binary.ts';
 import { programVersionOf } from '../../src/cluster/nats-server/server-program.ts';
-import { nodeFromArchiveOrNpm, pinnedNode } from '../release/inputs.ts';
+import { compareVersions, SUPPLIED_SERVER } from '../../src/net/bus/server-version.ts';
+import { nodeFromArchiveOrNpm, pinnedNatsServer, pinnedNode } from '../release/inputs.ts';
 import { hostArchitecture } from './architectures.ts';
 import type { Programs } from './assemble.ts';
 import { buildPackages } from './build-packages.ts';
 import { INPUTS_DIRECTORY, run, runScript, writeChecksums } from './tools.ts';
 
-async function programsOfThisMachine(node: string): Promise<Programs> {
-  const natsServer = await ensureNatsServer({
-    cacheDirectory: '.cache',
-    environmentPath: process.env['NATS_SERVER_BIN'],
-    logger: silentLogger,
-  });
+async function natsServerToInclude(): Promise<Programs['natsServer']> {
+  const named = process.env['NATS_SERVER_BIN'] ?? '';
+  if (named === '')
+    return { path: pinnedNatsServer(hostArchitecture(), INPUTS_DIRECTORY), version: SUPPLIED_SERVER };
+  const version = await programVersionOf(named);
+  if (version !== undefined && compareVersions(version, SUPPLIED_SERVER) >= 0)
+    return { path: named, version };
+  const problem = version === undefined ? 'cannot be run as a nats-server' : `is nats-server ${version}`;
+  throw new Error(
+    `NATS_SERVER_BIN names ${named}, which ${problem}. A package needs ${SUPPLIED_SERVER} or newer. ` +
+      'Without that variable, the build compiles it with Go.',
+  );
+}
+
+function describeNode(node: string): Programs['node'] {
   const versionOf = (part: string): string => run(node, ['-p', `process.versions.${part}`]).trim();
-  return {
-    architecture: hostArchitecture(),
-    node: { path: node, version: versionOf('node'), abi: versionOf('modules') },
-    natsServer: { path: natsServer, version: present(await programVersionOf(natsServer), 'its version') },
-  };
+  return { path: node, version: versionOf('node'), abi: versionOf('modules') };
 }
 
 await runScript('package', async (work) => {
@@ -47,8 +53,9 @@ await runScript('package', async (work) => {
     },
   });
   if (!/^\d[\w.+~]*$/.test(values.revision)) throw new Error('--revision must begin with a digit, such as 2');
+  const natsServer = await natsServerToInclude();
   const node = values.node ?? pinnedNode(hostArchitecture(), INPUTS_DIRECTORY, nodeFromArchiveOrNpm);
-  const programs = await programsOfThisMachine(node);
+  const programs = { architecture: hostArchitecture(), node: describeNode(node), natsServer };
   const out = resolve(values.out);
   const { tarball, deb } = buildPackages({
     programs,

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # test-package.sh DIRECTORY: installs the .deb and the tarball of that directory in a bare Debian root. Each serves
 # a first object after the README's steps under systemd. Then, with a mock of systemd, each serves an S3 client, and
-# the .deb is upgraded and purged. Needs root, debootstrap, systemd-container, iproute2 and curl.
+# the .deb is upgraded and purged. Neither may hold a nats-server that is older than the supplied one.
+# Needs root, debootstrap, systemd-container, iproute2 and curl.
 #
 # The test runs in its own network, mount and process namespaces. Its only network is loopback, and nothing that
 # it starts or mounts outlives it. BARE_ROOT names the result of an earlier debootstrap, which is only copied.
@@ -12,6 +13,7 @@ debian_architecture=$(dpkg --print-architecture)
 architecture=${debian_architecture/amd64/x64}
 deb=$(grep -o "predastore_.*_$debian_architecture\.deb" "$packages/SHA256SUMS")
 tarball=$(grep -o "predastore-.*-linux-$architecture\.tar\.gz" "$packages/SHA256SUMS")
+supplied_server=$(sed -n "s/^export const SUPPLIED_SERVER = '\(.*\)';/\1/p" "$checkout/src/net/bus/server-version.ts")
 
 fail() {
   echo "FAILED: $*" >&2
@@ -34,6 +36,16 @@ first_steps() {
     install_commands docs/guide/deploy.md | grep -E '^(tar |/opt/)'
     install_commands README.md | grep -v '^dpkg -i '
   fi
+}
+
+# Asks the program itself, because the file VERSIONS only repeats what the build has assumed.
+check_server() { # NAME UNPACKED_DIRECTORY
+  local version
+  version=$("$(find "$2" -path '*/libexec/nats-server')" --version | sed 's/.*v//')
+  printf '%s\n' "${supplied_server:?}" "$version" | sort -C -V ||
+    fail "$1 holds nats-server $version, which is older than $supplied_server"
+  echo "ok: $1 holds nats-server $version"
+  rm -rf "$2"
 }
 
 # Boots the root. systemd runs the steps as root and then shuts down.
@@ -66,11 +78,15 @@ if [ "${2:-}" != --isolated ]; then
   [ "$(id -u)" -eq 0 ] || fail 'the test needs root, for chroot'
   work=$(mktemp -d)
   trap 'rm -rf --one-file-system "$work"' EXIT
+  (cd "$packages" && sha256sum --quiet --check SHA256SUMS)
+  dpkg-deb --extract "$packages/$deb" "$work/unpacked"
+  check_server "$deb" "$work/unpacked"
+  tar -C "$work" --one-top-level=unpacked -xf "$packages/$tarball"
+  check_server "$tarball" "$work/unpacked"
   if [ -z "${BARE_ROOT:-}" ]; then
     BARE_ROOT=$work/bare
     debootstrap --variant=minbase --include=systemd bookworm "$BARE_ROOT" >"$work/log" || fail "$(tail -n 5 "$work/log")"
   fi
-  (cd "$packages" && sha256sum --quiet --check SHA256SUMS)
   for format in deb tarball; do
     cp -a "$BARE_ROOT" "$work/booted"
     follow_readme "$format" "$work/booted"

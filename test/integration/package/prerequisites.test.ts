@@ -7,15 +7,17 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
 import { write } from '../../../scripts/package/tools.ts';
+import { SUPPLIED_SERVER } from '../../../src/net/bus/server-version.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'predastore-prerequisites-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 
-/** The programs of a machine, each with what it prints. */
+/** The programs of a machine, each with what it prints. No cached input has the architecture "Linux". */
 const BARE = { uname: 'Linux', id: '1000', node: 'v20.19.0', npm: 'npm ran', 'apt-get': '', 'dpkg-deb': '' };
-const COMPLETE = { ...BARE, cargo: 'cargo 1.200.0', rustc: 'rustc 1.200.0', cc: '', readelf: '' };
+const COMPLETE = { ...BARE, cargo: 'cargo 1.200.0', rustc: 'rustc 1.200.0', cc: '', readelf: '', go: '' };
 const OLD_RUST = { ...COMPLETE, cargo: 'cargo 1.65.0', rustc: 'rustc 1.63.0' };
 const MAC = { ...COMPLETE, uname: 'Darwin' };
+const SCRIPT = 'scripts/package/check-prerequisites.sh';
 const APT = 'sudo apt-get update && sudo apt-get install';
 
 function runWith(programs: Record<string, string>, program: string, ...args: string[]) {
@@ -33,7 +35,7 @@ function runWith(programs: Record<string, string>, program: string, ...args: str
 function check(programs: Record<string, string>, codename = 'bookworm') {
   const osRelease = join(directory, 'os-release');
   write(osRelease, `VERSION_CODENAME=${codename}\n`);
-  return runWith(programs, 'scripts/package/check-prerequisites.sh', 'package', osRelease);
+  return runWith(programs, SCRIPT, 'package', osRelease);
 }
 
 test('a complete machine passes silently', () => {
@@ -41,7 +43,11 @@ test('a complete machine passes silently', () => {
 });
 
 test.each([
-  ['bookworm', `${APT} ca-certificates cargo-web rustc-web rust-web-llvm- gcc libc6-dev binutils`, BARE],
+  [
+    'bookworm',
+    `${APT} ca-certificates cargo-web rustc-web rust-web-llvm- gcc libc6-dev binutils golang-go`,
+    BARE,
+  ],
   [
     'bookworm',
     'apt-get update && apt-get install ca-certificates cargo-web rustc-web rust-web-llvm-',
@@ -57,6 +63,16 @@ test.each([
 
 test('it refuses an old Node.js', () => {
   expect(check({ ...COMPLETE, node: 'v20.9.0' }).stderr).toContain('Node.js 20.19 or newer');
+});
+
+test('without Go, it needs a server in NATS_SERVER_BIN that is as new as the supplied one', () => {
+  const { go: _, ...withoutGo } = COMPLETE;
+  const machineWith = (version) => ({ ...withoutGo, 'nats-server': `nats-server: v${version}` });
+  const checkNamed = (version) =>
+    runWith(machineWith(version), '/usr/bin/env', 'NATS_SERVER_BIN=nats-server', SCRIPT, 'package');
+  expect(check(machineWith('2.15.1')).stderr).toContain(`${APT} ca-certificates golang-go\n`);
+  expect(checkNamed('2.15.3').stderr).toContain(`nats-server ${SUPPLIED_SERVER} or newer in NATS_SERVER_BIN`);
+  expect(checkNamed(SUPPLIED_SERVER)).toMatchObject({ status: 0, stderr: '' });
 });
 
 test.each(['package', 'image'])('make %s checks before it runs npm', (target) => {
