@@ -13,13 +13,14 @@ import { warningsAboutNode } from '../../base/platform/node-release.ts';
 import { memoryLimitBytes } from '../../base/platform/process-usage.ts';
 import { installedRelease, releaseText, RUNNING_RELEASE } from '../../base/platform/version.ts';
 import { calendarOf } from '../../objects/expiry.ts';
+import { counted } from '../health/phrases.ts';
 import { checkBucketPolicies } from './bucket-policies.ts';
 import { attempt, ok, warning, worstFirst, type Check } from './check.ts';
 import { accountOf } from './file-access.ts';
 import { checkIamRecords, type IamInspector } from './iam-records.ts';
 import { MachineChecks, type DoctorRuntime } from './machine-checks.ts';
 import { checkOldUploads, type UploadSources } from './old-uploads.ts';
-import { checkMemory, checkRedundancy } from './production.ts';
+import { checkMemory } from './production.ts';
 
 /** The limit of the schema. */
 const CHECKS_MAX = 200;
@@ -65,7 +66,10 @@ async function checkNode(sources: DoctorSources, machine: MachineChecks, nowMs: 
   );
   const { dayMs } = calendarOf(config.maintenance.lifecycle);
   const uploads = await attempt('uploads', () => checkOldUploads(sources.metadata, nowMs, dayMs));
-  const production = [checkMemory(memoryLimitBytes()), checkRedundancy(settings.config.erasure.parityShards)];
+  const { parityShards } = config.erasure;
+  const production = [checkMemory(memoryLimitBytes())];
+  if (parityShards > 0)
+    production.push(ok('redundancy', `New objects get ${counted(parityShards, 'parity shard')}.`));
   const all = [...checks, ...production, ...records, ...checkEventTargets(sources), ...policies, ...versions];
   return worstFirst([...all, ...uploads]).slice(0, CHECKS_MAX);
 }

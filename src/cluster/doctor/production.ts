@@ -6,7 +6,6 @@ import { execFile } from 'node:child_process';
 import { promises } from 'node:fs';
 import { promisify } from 'node:util';
 import { bytesText } from '../../base/core/amounts.ts';
-import { counted } from '../health/phrases.ts';
 import { ok, unknown, warning, type Check } from './check.ts';
 
 /** What the kernel leaves of 2 GB. */
@@ -41,12 +40,6 @@ export function checkMemory(limitBytes: number): Check {
   const detail = `The machine or container has ${bytesText(limitBytes)} of memory.`;
   if (limitBytes >= MEMORY_BYTES_MIN) return ok('memory', detail);
   return warning('memory', detail, 'Give it 2 GB, or the node refuses requests sooner under load.');
-}
-
-export function checkRedundancy(parityShards: number): Check {
-  if (parityShards > 0) return ok('redundancy', `New objects get ${counted(parityShards, 'parity shard')}.`);
-  const remedy = 'Add disks or machines, and set an erasure code with parity. See docs/guide/deploy.md.';
-  return warning('redundancy', 'New objects get no parity, so they are lost with their disk.', remedy);
 }
 
 /** `address` is the IP address at which the other nodes reach this machine. */

@@ -26,7 +26,7 @@ export function capacitySummary(health: Health | undefined, nodes: readonly Obse
   const objects = objectsIn(health);
   const { available_bytes: available } = capacity;
   const figures = [
-    ['Stored', capacity.used_bytes, 'on the disks, with parity'],
+    ['Stored', capacity.used_bytes, storedText(health, parity)],
     ['Still fits', available, `of further ${objects}${code}, at most`],
   ] as const;
   const missing = nodes.length - capacity.nodes_reporting;
@@ -53,6 +53,11 @@ export function capacitySummary(health: Health | undefined, nodes: readonly Obse
     ),
     classTable(health),
   ];
+}
+
+function storedText(health: Health | undefined, parity = 0): string {
+  const hasParity = parity > 0 || health?.storage_classes?.some((one) => one.parity_shards > 0) === true;
+  return hasParity ? 'on the disks, with parity' : 'on the disks';
 }
 
 /** The totals count only what fits into the default class. */

@@ -17,7 +17,6 @@ import {
   checkFileSystem,
   checkFixedAddress,
   checkMemory,
-  checkRedundancy,
 } from '../../../../src/cluster/doctor/production.ts';
 import { ensureCertificates } from '../../../../src/net/pki/certificates.ts';
 import { openS3Authority } from '../../../../src/net/pki/s3-authority.ts';
@@ -288,9 +287,9 @@ test('a certificate is checked for its dates, its names and its key', async () =
 });
 
 describe('before production', () => {
-  test('tmpfs, little memory and a code without parity are warnings, which leave the exit code alone', async () => {
-    const checks = [await checkFileSystem('/dev/shm'), checkMemory(2 ** 30), checkRedundancy(0)];
-    expect(checks.map(({ result }) => result)).toEqual(['warning', 'warning', 'warning']);
+  test('tmpfs and little memory are warnings, which leave the exit code alone', async () => {
+    const checks = [await checkFileSystem('/dev/shm'), checkMemory(2 ** 30)];
+    expect(checks.map(({ result }) => result)).toEqual(['warning', 'warning']);
   });
 
   test.each([

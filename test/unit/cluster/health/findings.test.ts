@@ -96,6 +96,7 @@ const CASES = Object.entries({
     ['spinifex-probe', first({ node_status_problem: 'the port is taken' })],
     ['external-replica-behind', first({ metadata_nodes: [], metadata_replicas_following: 2 })],
     ['no-parity', first({ lowest_parity: 0 })],
+    ['parity-not-set', { all: { data_shards: 1, parity_shards: 0, lowest_parity: 0 } }],
     ['metadata-nearly-full', first({ metadata_used_percent: 86 })],
     ['disk-nearly-full', disk({ free_bytes: 14 })],
     ['disk-nearly-full', disk({ free_bytes: 10, waiting_bytes: 40 })],
@@ -168,7 +169,12 @@ const SHOWN = {
 
 function scriptedCluster(fault) {
   const { gateways, webhooks, domains = [], machine = [] } = fault;
-  const nodes = IDS.map((node) => ({ node, state: 'active', domain: domains[node - 1] ?? '', address: '' }));
+  const nodes = IDS.map((node) => ({
+    node,
+    state: 'active',
+    domain: domains[node - 1] ?? '',
+    address: `host${node}:9`,
+  }));
   const membership = { source: 'configuration', epoch: 1, changed: '', nodes, gateways };
   const changed = (id, base, fields) => {
     if (id !== 1) return IDS.includes(id) ? base : undefined;

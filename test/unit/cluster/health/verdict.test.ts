@@ -466,6 +466,18 @@ describe('full storage', () => {
   });
 });
 
+test.each([
+  ['two machines', {}, {}, ['parity-not-set']],
+  ['two machines whose operator has chosen it', { reencoding: { state: 'done' } }, {}, []],
+  ['two nodes of one machine', {}, { host: '[::1]' }, []],
+  ['a machine beside one that holds no shards', {}, { outside: [2] }, []],
+])('the warnings about the code 1+0 on %s', (_name, report, layout, codes) => {
+  const nodes = [1, 2].map((id) => up(id, { parity_shards: 0, lowest_parity: 0, ...report }));
+  const { findings, caught_up: isCaughtUp } = verdict(nodes, layout);
+  expect(findings.filter(({ severity }) => severity === 'warning').map(({ code }) => code)).toEqual(codes);
+  expect(isCaughtUp).toBe(true);
+});
+
 test('a field says that the metadata has no leader', () => {
   const flagWith = (state) => verdict([up(1, { state }), down(2), down(3)]).no_metadata_leader;
   expect(['Unavailable', 'Fenced', 'Follower'].map(flagWith)).toEqual([true, undefined, undefined]);
