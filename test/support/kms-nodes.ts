@@ -23,6 +23,7 @@ export function kmsNodes(vault = undefined, clock = new TestClock()) {
         (key) => key.account === owner && key.alias === alias && key.state !== 'deleted',
       ),
     list: () => [...rows.values()].sort((a, b) => (a.id < b.id ? -1 : 1)),
+    unordered: () => [...rows.values()],
     caughtUp: async () => {},
     add: async (record) => {
       if (rows.has(record.id)) return false;

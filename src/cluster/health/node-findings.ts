@@ -25,6 +25,12 @@ const finding = declareFindings({
     meaning: 'Requests fail for objects whose keys Vault wraps.',
     remedy: 'Start and unseal Vault, or correct the address and the login under [vault].',
   },
+  'kms-key-unreadable': {
+    severity: 'critical',
+    meaning: 'A node cannot decrypt a secret of an enabled KMS key, so requests for its objects fail.',
+    remedy:
+      'Restart the node with the old cluster key in PREDASTORE_PREVIOUS_ENCRYPTION_KEY_FILE, and run "predastore kms rotate KEY_ID". If the old key is lost, disable the KMS key.',
+  },
   'shared-nats-unavailable': {
     severity: 'critical',
     meaning: 'Clients of the shared NATS system get no answer from a node.',
@@ -115,6 +121,9 @@ export function nodeFindingsOf(nodes: readonly NodeObservation[], nowMs: number)
   return [
     ...shared('overloaded', 'Requests are refused by', (status) => status.pressure),
     ...shared('vault-unavailable', 'Vault cannot be used by', (status) => status.vault_problem),
+    ...shared('kms-key-unreadable', 'KMS keys cannot be decrypted by', (one) =>
+      one.unreadable_kms_keys?.join(', '),
+    ),
     ...shared('shared-nats-unavailable', 'Shared NATS is not served by', (one) => one.shared_nats_problem),
     ...shared('node-duplicated', 'Check the machines of', (one) =>
       one.duplicated === true ? 'two processes have served under this id.' : [],

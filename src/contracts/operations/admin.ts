@@ -223,6 +223,11 @@ export const adminStatus = operation('AdminStatus', {
       'Whether it last found Vault reachable and unsealed; absent without `[vault]`.',
     ).optional(),
     vault_problem: text(1024, 'Why it cannot use Vault; absent if it can.').optional(),
+    unreadable_kms_keys: list(
+      10,
+      text(64, 'The id of a key.'),
+      'Up to ten enabled KMS keys with a secret that its cluster keys do not decrypt; absent if there are none.',
+    ).optional(),
     shared_nats_up: flag(
       'Whether it serves S3 operations on a shared NATS system now; absent if it has none.',
     ).optional(),

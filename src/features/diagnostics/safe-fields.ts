@@ -17,7 +17,8 @@ const NODE_STATUS = fields(
   vault_up vault_problem shared_nats_up shared_nats_problem webhooks removes_accounts
   node_status_problem ring_epoch shards_missing shards_unchecked shards_unplaced lowest_parity
   node_failures_tolerated write_failures_tolerated shards_to_move shards_to_restore disk_failures_tolerated
-  shards_to_spread shards_without_room lost_objects unavailable_objects critical_domains`,
+  shards_to_spread shards_without_room lost_objects unavailable_objects critical_domains
+  unreadable_kms_keys`,
   {
     disks: fields(`disk path state kind problem held capacity_bytes used_bytes free_bytes shards live_bytes
   waiting_bytes waiting_seconds dead_bytes due_bytes due_seconds stuck_bytes reserved_bytes shortfall_bytes file_system

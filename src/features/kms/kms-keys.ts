@@ -40,6 +40,8 @@ const DEFAULT_WAIT_DAYS = 30;
 const HINTED_ACCOUNTS_MAX = 3;
 const DELETION_WAIT_MS = 1_000;
 const LOOK_EVERY_MS = 3_600_000;
+/** Keeps one status report from blocking the node. The next ones try the remaining keys. */
+const TRIED_KEYS_MAX = 500;
 
 export interface KmsKeysParts extends VaultSecretsParts, KeyDeletionParts {
   readonly buckets: () => readonly BucketRecord[];
@@ -68,6 +70,8 @@ export class KmsKeys implements KmsSecrets, KeyService, SecretSource {
   readonly #unwrapped = new Map<string, CustomerKey>();
   /** By ARN, so that concurrent reads ask the nodes once. */
   readonly #restoring = new Map<string, Promise<Restoration>>();
+  /** Whether this node opens every secret of a record. A change of the key replaces its record. */
+  readonly #isReadable = new WeakMap<KmsKeyRecord, boolean>();
   readonly #vault: VaultSecrets;
   readonly #deletion: KeyDeletion;
   #task: Task | undefined;
@@ -138,6 +142,19 @@ export class KmsKeys implements KmsSecrets, KeyService, SecretSource {
       const secret = this.#unwrap(key, kms.generation);
       return secret !== undefined && isKeyRefusal(unlock(customerKey, secret));
     });
+  }
+
+  /** The ids of the enabled keys with a secret that this node cannot decrypt. Vault is not asked. */
+  unreadableKeys(): readonly string[] {
+    const enabled = this.#parts.keys
+      .unordered()
+      .filter((key) => key.state === 'enabled' && key.guard === undefined);
+    for (const key of enabled.filter((one) => !this.#isReadable.has(one)).slice(0, TRIED_KEYS_MAX))
+      this.#isReadable.set(
+        key,
+        key.secrets.every((wrapped) => this.#decrypt(key.id, wrapped) !== undefined),
+      );
+    return enabled.filter((key) => this.#isReadable.get(key) === false).map(({ id }) => id);
   }
 
   /** A new secret must not take the number of one that only the copies have. */
@@ -393,12 +410,16 @@ export class KmsKeys implements KmsSecrets, KeyService, SecretSource {
     if (wrapped === undefined) return undefined;
     const known = this.#unwrapped.get(wrapped);
     if (known !== undefined) return known;
-    const { cipher, previousCipher } = this.#parts;
-    const text = cipher.decrypt(id, wrapped) ?? previousCipher?.decrypt(id, wrapped);
+    const text = this.#decrypt(id, wrapped);
     if (text === undefined) return undefined;
     const secret = { bytes: Buffer.from(text, 'base64') };
     this.#unwrapped.set(wrapped, secret);
     return secret;
+  }
+
+  #decrypt(id: string, wrapped: string): string | undefined {
+    const { cipher, previousCipher } = this.#parts;
+    return cipher.decrypt(id, wrapped) ?? previousCipher?.decrypt(id, wrapped);
   }
 
   #arnOf({ id, account }: Pick<KmsKeyRecord, 'id' | 'account'>): string {

@@ -1,4 +1,4 @@
-// Starts the KMS keys, handles their admin operations, and reports the state of Vault.
+// Starts the KMS keys, handles their admin operations, and reports unreadable keys and the state of Vault.
 
 import { natsNodes, storageNodes } from '../../contracts/config/config.ts';
 import { KEY_COPIES_CAPABILITY, VERSION_5 } from '../../contracts/cluster-version.ts';
@@ -17,6 +17,9 @@ import { kmsKeyCipher } from '../../cluster/start-identities.ts';
 import type { StatusFields } from '../../cluster/node-status.ts';
 import { resultHandlers } from '../../s3/service/handler.ts';
 import type { MetadataContext } from '../feature.ts';
+
+/** The limit of the schema. */
+const UNREADABLE_KEYS_MAX = 10;
 
 export function startKms(node: MetadataContext, { clock, random, logger, metrics, spaceAccounts }: Runtime) {
   const { config, time, gate, metadata, clusterKey, previousKey, directory, outdatedMirrors } = node;
@@ -54,12 +57,16 @@ export function startKms(node: MetadataContext, { clock, random, logger, metrics
     await Promise.all([keyService.stop(), erasure.stop()]);
     await copies.stop();
   };
-  const status = (): StatusFields => {
+  const vaultStatus = (): StatusFields => {
     if (vault === undefined) return {};
     const { problem } = vault;
     return problem === undefined
       ? { vault_up: true }
       : { vault_up: false, vault_problem: problem.slice(0, 1024) };
+  };
+  const status = (): StatusFields => {
+    const ids = keyService.unreadableKeys().slice(0, UNREADABLE_KEYS_MAX).sort();
+    return { ...vaultStatus(), ...(ids.length > 0 && { unreadable_kms_keys: ids }) };
   };
   return { keyService, handlers: () => kmsOperations(keyService), status, stop };
 }

@@ -55,6 +55,8 @@ export function kmsKeyTable(parts: TableParts, admin: Pick<StreamAdmin, 'forget'
       kmsKeys.named(aliasName(account, alias))?.record,
     /** By id, from the view. */
     list: (): readonly KmsKeyRecord[] => [...kmsKeys.records().values()],
+    /** Like `list`, but without the cost of sorting. */
+    unordered: (): readonly KmsKeyRecord[] => [...kmsKeys.values()].map(({ record }) => record),
     /** Resolves when the view has every key that was made before. */
     caughtUp: async (): Promise<void> => {
       // A current read of any record makes the view catch up.

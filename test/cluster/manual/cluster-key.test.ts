@@ -6,6 +6,7 @@ import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sd
 import { afterEach, expect, test } from '@jest/globals';
 import { documentedCommands } from '../../support/documented-commands.ts';
 import { Deployment, WAIT_MS } from '../../support/recovery/deployment.ts';
+import { followRemedy } from '../../support/remedies.ts';
 
 const Bucket = 'papers';
 let site: Deployment;
@@ -76,6 +77,34 @@ test.each([
     await put('after');
     await whileStopped('sed -i /PREVIOUS_ENCRYPTION_KEY_FILE/d /etc/predastore/environment');
     await expectReadable('before', 'after');
+  },
+  2 * WAIT_MS,
+);
+
+test(
+  'a node that lacks the old cluster key is not healthy until its KMS keys are rotated',
+  async () => {
+    site = await Deployment.create();
+    await site.setUp({ domains: [''], code: '1+1', hasSecondDisk: true });
+    await site.first.s3(5).send(new CreateBucketCommand({ Bucket }));
+    const id = (await put('before')).SSEKMSKeyId!.split('/')[1]!;
+    const [separate] = documentedCommands('key-rotation.md', 'Rotate the key', 3);
+    const [create, replace] = documentedCommands('key-rotation.md', 'If the old key is compromised', 3);
+    const [naming] = /^.*PREVIOUS_ENCRYPTION_KEY_FILE.*$/m.exec(replace!)!;
+    await onEveryMachine(separate!);
+    await createKey(create!, 'new-cluster.key');
+    await site.stop();
+    await onEveryMachine(replace!.replace(naming, ''));
+    await site.start();
+    await followRemedy(site.first, 'status', 'Restart the node with the old cluster key', async ({ run }) => {
+      expect((await site.first.predastore('status')).stdout).toMatch(
+        new RegExp(`^Degraded[^]*node 1: ${id}`),
+      );
+      await whileStopped(naming);
+      await run('predastore kms rotate', { values: { KEY_ID: id } });
+      await whileStopped('sed -i /PREVIOUS_ENCRYPTION_KEY_FILE/d /etc/predastore/environment');
+    });
+    await expectReadable('before');
   },
   2 * WAIT_MS,
 );

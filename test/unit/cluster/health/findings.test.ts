@@ -62,6 +62,7 @@ const CASES = Object.entries({
     ['port-blocked', first({ unreachable_ports: [{ ...PORT, confirmed: true }] })],
     ['overloaded', first({ pressure: 'memory is short' })],
     ['vault-unavailable', { all: { vault_problem: 'it is sealed' } }],
+    ['kms-key-unreadable', first({ unreadable_kms_keys: ['a', 'b'] })],
     ['shared-nats-unavailable', first({ shared_nats_problem: 'the connection was lost' })],
     ['node-duplicated', first({ duplicated: true })],
     ['certificate-expired', first({ certificate_expires: inDays(-1) })],

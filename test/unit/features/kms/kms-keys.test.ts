@@ -1,4 +1,5 @@
-import { expect, test } from '@jest/globals';
+import { expect, jest, test } from '@jest/globals';
+import { SecretCipher } from '../../../../src/auth/secret-cipher.ts';
 import { kmsNodes } from '../../../support/kms-nodes.ts';
 import { holdGate } from '../../../support/open-gate.ts';
 
@@ -176,4 +177,28 @@ test('a caller that may not use a key learns nothing of its state', async () => 
   };
   await expect(kms.choose(account, 'alias/a', refuse)).rejects.toThrow('no');
   expect(asked).toEqual([arn]);
+});
+
+test('a node names the enabled keys with a secret that none of its cluster keys opens', async () => {
+  const { start, cipher: previousCipher, rows } = kmsNodes();
+  const [{ key_id: key }] = (await start().answer({ action: 'create', account })).keys;
+  rows.set('guarded', { ...rows.get(key), id: 'guarded', guard: 'of-vault' });
+  const cipher = new SecretCipher(Buffer.alloc(32, 1));
+  const [lacking, complete] = [start({ cipher }), start({ cipher, previousCipher })];
+  expect([lacking.unreadableKeys(), complete.unreadableKeys()]).toEqual([[key], []]);
+  await lacking.answer({ action: 'disable', key });
+  expect(lacking.unreadableKeys()).toEqual([]);
+  await lacking.answer({ action: 'enable', key });
+  await lacking.answer({ action: 'rotate', key });
+  expect(lacking.unreadableKeys()).toEqual([key]);
+  await complete.answer({ action: 'rotate', key });
+  expect(lacking.unreadableKeys()).toEqual([]);
+});
+
+test('many keys are tried over several reports, and each only once', () => {
+  const { start, cipher, rows } = kmsNodes();
+  for (let at = 0; at < 700; at += 1) rows.set(at, { id: String(at), state: 'enabled', secrets: ['AAAA'] });
+  const [kms, decrypt] = [start(), jest.spyOn(cipher, 'decrypt')];
+  expect([1, 2, 3].map(() => kms.unreadableKeys().length)).toEqual([500, 700, 700]);
+  expect(decrypt).toHaveBeenCalledTimes(700);
 });
