@@ -69,16 +69,16 @@ export function fullStorageFaultsOf(
   nodes: readonly NodeObservation[],
   holders: readonly ReportingNode[],
 ): readonly Detection[] {
-  return [...fullMetadataFaultsOf(nodes), ...fullDiskFaultsOf(holders)];
+  // A full disk also stops the metadata on it, and only its own finding says what has filled it.
+  return [...fullDiskFaultsOf(holders), ...fullMetadataFaultsOf(nodes)];
 }
 
 function fullMetadataFaultsOf(nodes: readonly NodeObservation[]): readonly Detection[] {
   const limits = new Set(nodes.flatMap(({ status }) => (status && reachedLimitOf(status)) ?? []));
   if (limits.size > 1) limits.delete('unknown');
   const text = 'The metadata storage is full, so new objects and buckets are refused (507).';
-  return [...limits].map((limit) =>
-    finding('metadata-full', [], `${text} ${METADATA_REMEDIES[limit] ?? ''}`),
-  );
+  const full = finding('metadata-full', [], text);
+  return [...limits].map((limit) => ({ ...full, remedy: METADATA_REMEDIES[limit] ?? full.remedy }));
 }
 
 /** Nodes of earlier releases report only the percentage. */

@@ -34,6 +34,8 @@ export interface NodeObservation {
   readonly ready?: boolean;
   /** Why that endpoint could not be probed. */
   readonly unseen?: string;
+  /** That endpoint accepted the connection, but did not answer. */
+  readonly isFrozen?: boolean;
   /** The answer of its readiness check, if that names a problem although the node is ready. */
   readonly caveat?: string;
   /** What the storage nodes have heard from a gateway without storage. */
@@ -61,8 +63,10 @@ function notReadyReasonOf({ state, not_ready: reason = state }: Status): string 
 }
 
 /** Without a reason, the node does not answer. */
-function notServing(id: number, reason: string | undefined): Detection {
-  if (reason === undefined) return finding('node-down', [id], `Node ${id} does not answer.`);
+function notServing(id: number, reason: string | undefined, isFrozen = false): Detection {
+  const down = finding('node-down', [id], `Node ${id} does not answer.`);
+  const remedy = 'Its S3 port accepts connections, so it is frozen or overloaded. If that lasts, restart it.';
+  if (reason === undefined) return isFrozen ? { ...down, remedy } : down;
   return finding('node-not-ready', [id], `Node ${id} is not ready: ${reason.replace(/\.$/, '')}.`);
 }
 
@@ -73,15 +77,15 @@ export function serviceFaultsOf(node: NodeObservation): readonly Detection[] {
   // Pressure has its own finding.
   if (status?.pressure !== undefined || (ready ?? status !== undefined)) return [];
   const cause = unseen && `its S3 endpoint cannot be reached from this machine (${unseen})`;
-  return [notServing(id, waiting ?? cause)];
+  return [notServing(id, waiting ?? cause, node.isFrozen)];
 }
 
 export function shardStateOf(
-  { id, status, waiting, repair }: NodeObservation,
+  { id, status, waiting, repair, isFrozen }: NodeObservation,
   ring: Ring | undefined,
 ): ShardState {
   if (status === undefined || !isReady(status))
-    return { faults: [notServing(id, status ? notReadyReasonOf(status) : waiting)], unknowns: [] };
+    return { faults: [notServing(id, status ? notReadyReasonOf(status) : waiting, isFrozen)], unknowns: [] };
   const sweep =
     status.shards_missing === undefined
       ? sweepOfEarlierVersion(repair, ring)

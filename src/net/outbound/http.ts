@@ -21,6 +21,9 @@ export interface TextResponse {
   readonly text: string;
 }
 
+/** The cause of a timeout that came after the server had accepted the connection. */
+export class UnansweredError extends Error {}
+
 /** Resolves when the response headers arrive. The caller must read or destroy the response. */
 export function sendHttp(url: URL, { body, ...options }: HttpOptions): Promise<IncomingMessage> {
   const send = (options.protocol ?? url.protocol) === 'https:' ? httpsRequest : httpRequest;
@@ -29,7 +32,10 @@ export function sendHttp(url: URL, { body, ...options }: HttpOptions): Promise<I
     // Node.js also reports the idle timeout of its default agent, which the caller did not ask for.
     const { timeout } = options;
     if (timeout !== undefined)
-      request.once('timeout', () => request.destroy(new Error(`no answer within ${timeout / 1000} s`)));
+      request.once('timeout', () => {
+        const Failure = request.socket?.connecting === false ? UnansweredError : Error;
+        request.destroy(new Failure(`no answer within ${timeout / 1000} s`));
+      });
     // An error response may arrive before the whole body is sent. It then takes precedence.
     if (typeof body === 'object') pipeline(Readable.from(body.bytes), request).catch(reject);
     else request.end(body);

@@ -194,6 +194,7 @@ export class ClusterWatcher {
       pid,
       status,
       waiting: refusalIn(ready),
+      isFrozen: isFrozen(ready),
       repair: observed?.repair,
       traffic: samples === undefined ? undefined : trafficIn(samples),
       trafficProblem: withTraffic ? trafficProblemOf(metrics, config !== undefined) : undefined,
@@ -280,6 +281,10 @@ function judged(ready: boolean, reason: string): Judgement {
 
 function refusalIn(ready: ProbeOutcome | undefined): string | undefined {
   return ready?.kind === 'answer' && ready.status === 503 ? ready.body.trim() : undefined;
+}
+
+function isFrozen(ready: ProbeOutcome | undefined): boolean {
+  return ready?.kind === 'silent' && ready.isFrozen === true;
 }
 
 function samplesIn(metrics: ProbeOutcome | undefined): string | undefined {

@@ -4,7 +4,7 @@ import { checkServerIdentity, type ConnectionOptions, type SecureContext } from 
 import { isWildcard } from '../../../contracts/config/address.ts';
 import type { Config, NodeConfig } from '../../../contracts/config/config.ts';
 import { errorOf, messageOf, systemCodeOf } from '../../../base/core/errors.ts';
-import { fetchText, type HttpOptions } from '../../../net/outbound/http.ts';
+import { fetchText, UnansweredError, type HttpOptions } from '../../../net/outbound/http.ts';
 
 /** The path of the readiness probe. */
 export const READY_PATH = '/-/readyz';
@@ -27,8 +27,12 @@ export interface ProbeAnswer {
   readonly body: string;
 }
 
-/** `unproven`: the endpoint is there, but its certificate cannot be verified from here. */
-export type ProbeOutcome = ProbeAnswer | { readonly kind: 'unproven' | 'silent'; readonly reason: string };
+/**
+ * `unproven`: the endpoint is there, but its certificate cannot be verified from here. `isFrozen`: it left
+ * the request unanswered, although its port accepts connections.
+ */
+export type ProbeOutcome =
+  ProbeAnswer | { readonly kind: 'unproven' | 'silent'; readonly reason: string; readonly isFrozen?: true };
 
 /** `https://10.0.0.1:8443`; undefined for a node without S3 endpoint. */
 export function endpointOf(
@@ -63,7 +67,8 @@ export async function probeEndpoint(plan: ProbePlan): Promise<ProbeOutcome> {
   } catch (error) {
     const code = systemCodeOf(causeOf(error));
     const kind = UNKNOWN_CA.has(code) || code === WRONG_NAME ? 'unproven' : 'silent';
-    return { kind, reason: messageOf(causeOf(error)) };
+    const isFrozen = causeOf(error) instanceof UnansweredError;
+    return { kind, reason: messageOf(causeOf(error)), ...(isFrozen && { isFrozen }) };
   }
 }
 

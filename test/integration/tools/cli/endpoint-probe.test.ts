@@ -1,6 +1,8 @@
 // What an operator is told of an S3 endpoint: that it answers, that it cannot be proven from here, or that clients do not reach it.
 
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { createServer, type AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createSecureContext } from 'node:tls';
@@ -70,3 +72,12 @@ test('an unknown CA is not a fault of the endpoint, but a closed port is', async
   const closed = await probe(ours, [], await freePort());
   expect(closed).toMatchObject({ kind: 'silent', reason: expect.stringMatching(/ECONNREFUSED/) });
 });
+
+test('a port that accepts the connection and stays silent is frozen, but a closed one is not', async () => {
+  const server = createServer((socket) => socket.resume()).listen(0, '127.0.0.7');
+  await once(server, 'listening');
+  const outcome = await probe(ours, [], (server.address() as AddressInfo).port);
+  server.close();
+  expect(outcome).toMatchObject({ kind: 'silent', isFrozen: true });
+  expect(await probe(ours, [], await freePort())).not.toHaveProperty('isFrozen');
+}, 30_000);

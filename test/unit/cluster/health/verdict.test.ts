@@ -454,6 +454,18 @@ describe('full storage', () => {
     expect(reason.includes('delete objects')).toBe(asksToDelete);
   });
 
+  test('if another program has filled the disk, that is the first finding, and none blames NATS', () => {
+    const disks = [
+      { ...disk('active'), capacity_bytes: 900, free_bytes: 0, used_bytes: 0, shortfall_bytes: 100 },
+    ];
+    const { findings } = verdict([up(1, { disks, full_disks: 1, metadata_limit_reached: 'disk' })]);
+    expect(findings[0]).toMatchObject({
+      code: 'storage-full',
+      remedy: expect.stringContaining('other files take'),
+    });
+    expect(findings[1]).toMatchObject({ code: 'metadata-full', remedy: expect.not.stringContaining('NATS') });
+  });
+
   test('a disk that refuses writes is not healthy, although it has room', () => {
     const { state, reasons } = verdict([up(1, { disks: [{ ...disk('active'), refusal: 'refuses.' }] })]);
     expect([state, reasons[0]]).toEqual(['degraded', expect.stringContaining('Disk 1 of node 1 refuses.')]);
@@ -476,6 +488,12 @@ test.each([
   const { findings, caught_up: isCaughtUp } = verdict(nodes, layout);
   expect(findings.filter(({ severity }) => severity === 'warning').map(({ code }) => code)).toEqual(codes);
   expect(isCaughtUp).toBe(true);
+});
+
+test('a frozen node is told from a stopped one', () => {
+  const remedyOf = (node) => verdict([up(1), up(2), node]).findings[0].remedy;
+  expect(remedyOf({ ...down(3), isFrozen: true })).toMatch(/^Its S3 port accepts connections/);
+  expect(remedyOf(down(3))).not.toContain('frozen');
 });
 
 test('a field says that the metadata has no leader', () => {
