@@ -13,7 +13,7 @@
 
 import { isIPv6 } from 'node:net';
 import { deriveCalloutKeys } from '../../net/bus/logins/callout-keys.ts';
-import { deriveNkey, type NatsRole } from '../../net/bus/nkey.ts';
+import { deriveNkey, type DebugRole, type NatsRole } from '../../net/bus/nkey.ts';
 import { natsNodes, type Config, type NatsNode, type NodeConfig } from '../../contracts/config/config.ts';
 import { STREAM_CHUNK_BYTES_MAX } from '../../base/core/limits.ts';
 import { assert } from '../../base/core/assert.ts';
@@ -49,7 +49,7 @@ const ROUTE_PINGS = { intervalS: 2, unansweredMax: 20 };
 const CLIENT_PINGS = { intervalS: 10, unansweredMax: 3 };
 const ROUTE_USER = 'predastore';
 /** The holder of a node's key also has the master key, so restrictions would protect nothing. */
-const LIMITED_ROLES: readonly NatsRole[] = ['gateway', 'client', 'operator'];
+const LIMITED_ROLES = ['gateway', 'client', 'operator', 'debug'] as const;
 
 assert(STREAM_CHUNK_BYTES_MAX < MAX_PAYLOAD_BYTES, 'a chunk of a body stream fits a message');
 
@@ -131,7 +131,8 @@ function tlsFiles({ caFile, certFile, keyFile }: CertificateFiles): string {
 
 function authorization(masterKey: Uint8Array): string {
   const { issuer, xkey } = deriveCalloutKeys(masterKey);
-  const nkeys = (['node', 'system', ...LIMITED_ROLES] as const).map((role) => deriveNkey(masterKey, role));
+  const roles = ['node', 'system', 'debug-system', ...LIMITED_ROLES] as const;
+  const nkeys = roles.map((role) => deriveNkey(masterKey, role));
   return `
 authorization {
   timeout: ${HANDSHAKE_TIMEOUT_S}
@@ -146,11 +147,14 @@ ${LIMITED_ROLES.map((role) => limited(masterKey, role)).join('\n')}
     auth_users: [ ${nkeys.map(({ publicKey }) => publicKey).join(', ')} ]
   }
 }
-accounts { "$SYS": { users: [ { nkey: ${deriveNkey(masterKey, 'system').publicKey} } ] } }
+accounts { "$SYS": { users: [
+    { nkey: ${deriveNkey(masterKey, 'system').publicKey} }
+${limited(masterKey, 'debug-system')}
+] } }
 `;
 }
 
-function limited(masterKey: Uint8Array, role: NatsRole): string {
+function limited(masterKey: Uint8Array, role: NatsRole | DebugRole): string {
   return `    { nkey: ${deriveNkey(masterKey, role).publicKey}, permissions: ${permissionsConf(role, '    ')} }`;
 }
 

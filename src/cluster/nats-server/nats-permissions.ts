@@ -3,15 +3,17 @@
 //
 // Invariants:
 //   1. The NATS server denies everything that is not listed.
-//   2. Only nodes receive requests and write records, journals or events. No role can subscribe to the
-//      replies of another role.
+//   2. Only nodes answer requests and write records, journals or events. No role can subscribe to the
+//      replies of another role, except that the debug key is also an operator's.
 //   3. Wildcards are whole tokens, because NATS treats `_INBOX*` as a literal.
 //   4. The client role has no access to JetStream, which sends its replies to any subject that the caller
 //      names, including those of the metadata. Operators and gateways can read streams, so their keys must be
 //      protected like a node's key.
+//   5. Besides nodes, only the debug key receives requests. It can neither reply nor join a queue group, so
+//      it gets copies. NATS still counts any subscriber as a responder, which no permission can prevent.
 
 import { IAM_BUCKETS } from '../../auth/iam/records.ts';
-import type { NatsRole } from '../../net/bus/nkey.ts';
+import type { DebugRole, NatsRole } from '../../net/bus/nkey.ts';
 import { CLIENT_INBOX_PREFIX } from '../../net/client/environment.ts';
 
 export const NATS_ROLES: readonly NatsRole[] = ['node', 'gateway', 'client', 'operator'];
@@ -27,6 +29,8 @@ export const INBOX_PREFIX: Readonly<Record<NatsRole, string>> = {
 interface NatsPermissions {
   readonly publish: readonly string[];
   readonly subscribe: readonly string[];
+  /** Exceptions from `subscribe`. The server also withholds them from a subscription with wildcards. */
+  readonly withheld?: readonly string[];
 }
 
 /** The client tokens of renames. */
@@ -131,18 +135,44 @@ const PERMISSIONS: Readonly<Record<NatsRole, NatsPermissions>> = {
   },
 };
 
+/**
+ * The subjects below `s3.` that carry no S3 requests or events. They would hide the requests in a terminal,
+ * and some carry keys or whole bodies.
+ */
+const INTERNAL_FAMILIES = `admin applied clock digest farewell gateways held-disk inbox io journal key-use
+  keycopy layout layout-wanted lease-holder logflush logins members pace rates recover relay room settings
+  stored streams superseded traffic unused view webhooks`.split(/\s+/);
+/** A subject and a queue group. A member of the nodes' group would take requests away from them. */
+const ANY_QUEUE_GROUP = '> >';
+/** The requests for a server's state. None of them changes it. */
+const SERVER_REPORTS = ['CONNZ', 'HEALTHZ', 'IDZ', 'JSZ', 'ROUTEZ', 'STATSZ', 'SUBSZ', 'VARZ'];
+
+/** Both keys use the inboxes of operators, to which nodes may already reply. */
+const DEBUG_PERMISSIONS: Readonly<Record<DebugRole, NatsPermissions>> = {
+  debug: {
+    publish: PERMISSIONS.operator.publish,
+    subscribe: [`${INBOX_PREFIX.operator}.>`, 's3.>'],
+    withheld: [ANY_QUEUE_GROUP, ...INTERNAL_FAMILIES.map((family) => `s3.${family}.>`)],
+  },
+  'debug-system': {
+    publish: ['$SYS.REQ.SERVER.PING', ...SERVER_REPORTS.map((report) => `$SYS.REQ.SERVER.*.${report}`)],
+    subscribe: [`${INBOX_PREFIX.operator}.>`],
+  },
+};
+
 /** The value of `permissions` in nats.conf. */
-export function permissionsConf(role: NatsRole, indent = ''): string {
+export function permissionsConf(role: NatsRole | DebugRole, indent = ''): string {
   const list = (subjects: readonly string[]): string =>
     subjects.map((subject) => `${indent}    ${JSON.stringify(subject)}`).join('\n');
-  const { publish, subscribe } = PERMISSIONS[role];
+  const { publish, subscribe, withheld } = { ...PERMISSIONS, ...DEBUG_PERMISSIONS }[role];
+  const deny = withheld === undefined ? '' : `, deny: [\n${list(withheld)}\n${indent}  ]`;
   return `{
 ${indent}  publish: { allow: [
 ${list(publish)}
 ${indent}  ] }
 ${indent}  subscribe: { allow: [
 ${list(subscribe)}
-${indent}  ] }
+${indent}  ]${deny} }
 ${indent}}`;
 }
 

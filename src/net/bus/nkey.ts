@@ -22,6 +22,9 @@ export type NatsRole = 'node' | 'gateway' | 'client' | 'operator';
 /** Nodes have a second key, for the system account: to ask the servers who leads a stream. */
 export type KeyRole = NatsRole | 'system';
 
+/** The two keys of a person who debugs the embedded servers. The second is for the system account. */
+export type DebugRole = 'debug' | 'debug-system';
+
 export interface Nkey {
   /** `SU…`: the secret a client signs with. */
   readonly seed: string;
@@ -29,7 +32,7 @@ export interface Nkey {
   readonly publicKey: string;
 }
 
-export function deriveNkey(masterKey: Uint8Array, role: KeyRole): Nkey {
+export function deriveNkey(masterKey: Uint8Array, role: KeyRole | DebugRole): Nkey {
   const secret = deriveSecret(masterKey, `nats ${role} v1`);
   return {
     seed: Buffer.from(Codec.encodeSeed(Prefix.User, secret)).toString('ascii'),
