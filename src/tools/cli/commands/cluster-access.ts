@@ -202,6 +202,23 @@ export function clusterAccess(
 }
 
 /**
+ * For commands that need the configuration or the cluster key, which the variables of an operator key do not
+ * supply. Those variables give way to the cluster on this machine if they name one of its servers.
+ */
+export function accessToFiles(input: AccessInput, environment: Variables = process.env): ClusterAccess {
+  const named = clusterAccess(input, environment);
+  if (named.hasKeySource || input.flags.nats !== undefined) return named;
+  const { PREDASTORE_NATS: _nats, PREDASTORE_NKEY: _nkey, PREDASTORE_CA: _ca, ...others } = environment;
+  const own = undefinedOn(instanceOf(NodeAccessError), () => clusterAccess(input, others));
+  const servers = new Set(named.natsUrls.map(withoutScheme));
+  return own?.natsUrls.some((url) => servers.has(withoutScheme(url))) === true ? own : named;
+}
+
+function withoutScheme(url: string): string {
+  return url.replace(/^\w+:\/\//, '');
+}
+
+/**
  * NATS_URL is also the variable of clients and of the `nats` program. It gives an operator the servers only
  * beside an operator key, and only if this machine has no cluster.
  */

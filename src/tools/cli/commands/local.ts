@@ -24,7 +24,7 @@ import {
 import { findCertifiedEndpoint } from './certified-endpoint.ts';
 import { findPublicEndpoint, type PublicEndpoint } from './public-endpoint.ts';
 import { awsLines, awsSetupLines, awsVariables, type Variables } from './shell-lines.ts';
-import { clusterAccess } from './cluster-access.ts';
+import { accessToFiles } from './cluster-access.ts';
 import { clusterOfNode, defaultNode } from './default-node.ts';
 
 export async function up({ flags, cluster: name }: Input<typeof DEV_UP>): Promise<number> {
@@ -117,7 +117,7 @@ To add the CA certificate to the system trust store:
 
 /** For `eval "$(predastore env)"`. */
 export async function env(input: Input<typeof ENV>): Promise<number> {
-  const access = clusterAccess(input);
+  const access = accessToFiles(input);
   const { local, caFile, node } = access;
   if (local === undefined)
     throw misuse('name the configuration file, which lists the endpoints; see --help.');
