@@ -5,8 +5,8 @@
 // `nats-users`. A seed is written to a file that only its owner can read, and is never printed.
 
 import { readFile } from 'node:fs/promises';
-import { resolve } from 'node:path';
-import { deriveNkey, type NatsRole } from '../../../net/bus/nkey.ts';
+import { basename, dirname, join, resolve } from 'node:path';
+import { deriveNkey, type DebugRole, type NatsRole } from '../../../net/bus/nkey.ts';
 import {
   INBOX_PREFIX,
   NATS_ROLES,
@@ -19,36 +19,64 @@ import { systemRandom } from '../../../base/platform/random.ts';
 import type { CA, CLIENT_KEY, KEYGEN, NATS_USERS } from '../declarations/credentials.ts';
 import type { Input } from '../input.ts';
 import { misuse, report } from '../command.ts';
-import { clusterAccess, type ClusterAccess } from './cluster-access.ts';
+import { printMessage } from '../terminal.ts';
+import { accessToFiles, type ClusterAccess } from './cluster-access.ts';
 import { exportLines, type Variables } from './shell-lines.ts';
+
+const ROLES = [...NATS_ROLES, 'debug'] as const;
+
+/**
+ * If the file of NATS_CONTEXT is missing, as on another machine, the `nats` CLI fails and unselects the
+ * user's own context. The line begins with an export because `eval $(…)` without quotes joins all lines.
+ */
+const CONTEXT_GUARD = 'export NATS_CONTEXT; test -r "$NATS_CONTEXT" || unset NATS_CONTEXT';
+
+const WATCH_WARNING =
+  'predastore: NATS counts `nats sub` as a responder. While it runs, requests for a stopped node time out instead of failing over at once.';
 
 export async function clientKey(input: Input<typeof CLIENT_KEY>): Promise<number> {
   // Use an absolute path, because the shell may change its directory later.
   const file = resolve(input.args[0] ?? '');
   const role = roleOf(input.flags.role ?? 'client');
-  const access = clusterAccess(input);
-  const seed = await access.withClusterKey((key) => deriveNkey(key, role).seed);
-  await replaceFile(file, `${seed}\n`, PRIVATE_MODE);
+  const access = accessToFiles(input);
+  await (role === 'debug' ? writeDebugSeeds(access, file) : writeSeed(access, role, file));
+  const inboxPrefix = INBOX_PREFIX[role === 'debug' ? 'operator' : role];
+  await replaceFile(contextFileOf(file), `${JSON.stringify({ inbox_prefix: inboxPrefix })}\n`, PUBLIC_MODE);
   if (access.natsEncrypted || role === 'operator')
     await replaceFile(caFileOf(file), await caBundle(access), PUBLIC_MODE);
   const environment = {
-    ...natsVariables(access, file, role),
+    ...natsVariables(access, file, inboxPrefix),
     ...(role === 'operator' && operatorVariables(access, file)),
   };
   report(input.flags, { file, role, environment }, [
     ...exportLines(environment),
-    `# nats --inbox-prefix=${INBOX_PREFIX[role]} …: the only inboxes this key may read`,
+    CONTEXT_GUARD,
+    `# Without NATS_CONTEXT, use nats --inbox-prefix=${inboxPrefix} …`,
   ]);
+  if (role === 'debug') printMessage(WATCH_WARNING);
   return 0;
 }
 
+async function writeDebugSeeds(access: ClusterAccess, file: string): Promise<void> {
+  if ((access.config?.nats.urls.length ?? 0) > 0)
+    throw misuse('only the embedded NATS servers have the role debug. Use a login of your own NATS servers.');
+  await writeSeed(access, 'debug', file);
+  await writeSeed(access, 'debug-system', `${file}.system`);
+}
+
+async function writeSeed(access: ClusterAccess, role: NatsRole | DebugRole, file: string): Promise<void> {
+  const seed = await access.withClusterKey((key) => deriveNkey(key, role).seed);
+  await replaceFile(file, `${seed}\n`, PRIVATE_MODE);
+}
+
 /** For `nats`, the commands on the store and client libraries. */
-function natsVariables(access: ClusterAccess, file: string, role: NatsRole): Variables {
+function natsVariables(access: ClusterAccess, file: string, inboxPrefix: string): Variables {
   return {
     NATS_URL: access.natsUrls.join(','),
     NATS_NKEY: file,
     NATS_CA: access.natsEncrypted ? caFileOf(file) : undefined,
-    NATS_INBOX_PREFIX: INBOX_PREFIX[role],
+    NATS_INBOX_PREFIX: inboxPrefix,
+    NATS_CONTEXT: contextFileOf(file),
     PREDASTORE_ACCOUNT: access.config?.credentials[0]?.accountId,
   };
 }
@@ -66,6 +94,14 @@ function caFileOf(keyFile: string): string {
   return `${keyFile}.ca.pem`;
 }
 
+/**
+ * The `nats` CLI has no variable for the inbox prefix, but reads it from a context. A context in a file of
+ * its own leaves those of the user alone. The CLI refuses a name that has `..` or a backslash.
+ */
+function contextFileOf(keyFile: string): string {
+  return join(dirname(keyFile), `${basename(keyFile)}.context.json`.replaceAll(/[.\\]+/g, '.'));
+}
+
 /** The CA certificates of the NATS servers and of the S3 endpoints, in PEM format. */
 async function caBundle(access: ClusterAccess): Promise<string> {
   const { natsAuthorityPem } = await import('../../../net/pki/nats-certificates.ts');
@@ -79,10 +115,10 @@ async function caBundle(access: ClusterAccess): Promise<string> {
   return [...ours, ...theirs].join('');
 }
 
-function roleOf(name: string): NatsRole {
-  const role = NATS_ROLES.find((known) => known === name);
+function roleOf(name: string): (typeof ROLES)[number] {
+  const role = ROLES.find((known) => known === name);
   if (role !== undefined) return role;
-  throw misuse(`--role must be one of ${NATS_ROLES.join(', ')}, got "${name}"`);
+  throw misuse(`--role must be one of ${ROLES.join(', ')}, got "${name}"`);
 }
 
 export async function natsUsers(input: Input<typeof NATS_USERS>): Promise<number> {
@@ -95,7 +131,7 @@ export async function natsUsers(input: Input<typeof NATS_USERS>): Promise<number
     );
     return 0;
   }
-  const users = await clusterAccess(input).withClusterKey((key) =>
+  const users = await accessToFiles(input).withClusterKey((key) =>
     NATS_ROLES.map((role) => ({
       role,
       nkey: deriveNkey(key, role).publicKey,
@@ -117,7 +153,7 @@ export async function natsUsers(input: Input<typeof NATS_USERS>): Promise<number
 
 export async function ca(input: Input<typeof CA>): Promise<number> {
   const { s3AuthorityPem } = await import('../../../net/pki/s3-authority.ts');
-  const access = clusterAccess(input);
+  const access = accessToFiles(input);
   const pem = await (input.flags['with-nats'] === true
     ? caBundle(access)
     : access.withClusterKey(s3AuthorityPem));

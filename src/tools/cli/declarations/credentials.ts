@@ -23,9 +23,9 @@ export const CLIENT_KEY = {
   ...OPERATOR,
   args: 'FILE [CLUSTER]',
   summary: 'write a NATS key for a role; a client key may only call s3.*',
-  options: { '--role ROLE': 'client (the default), operator, gateway or node', ...JSON_OPTION },
+  options: { '--role ROLE': 'client (the default), operator, debug, gateway or node', ...JSON_OPTION },
   details:
-    'An operator key can run `status`, `node` and the like from any machine. Protect it like a node key.',
+    'An operator key can run `status`, `node` and the like from any machine. A debug key lets the `nats` CLI also watch requests, and FILE.system lets it read the reports of the NATS servers. Protect both roles like a node key.',
 } as const;
 
 export const KEYGEN = {
