@@ -8,7 +8,7 @@ export interface ManualCommand {
   readonly page: string;
   /** The last `predastore client-key` line before the command on its page. */
   readonly keyLine: string;
-  /** With its alias expanded, and without its comment. */
+  /** Without its comment. */
   readonly command: string;
 }
 
@@ -20,14 +20,10 @@ export function natsCommandsOfManual(): readonly ManualCommand[] {
 }
 
 function* commandsOf(page: string): Generator<ManualCommand> {
-  const aliases = new Map([['nats', 'nats']]);
   let keyLine = '';
   for (const line of codeLinesOf(readFileSync(join(PROJECT_DIRECTORY, page), 'utf8'))) {
-    const [, alias, meaning] = /^alias (\w+)='(nats .*)'$/.exec(line) ?? [];
-    if (alias !== undefined) aliases.set(alias, meaning!);
     if (line.includes('predastore client-key')) keyLine = line;
-    const [first = ''] = line.split(' ');
-    if (aliases.has(first)) yield { page, keyLine, command: aliases.get(first) + line.slice(first.length) };
+    if (line.startsWith('nats ')) yield { page, keyLine, command: line };
   }
 }
 

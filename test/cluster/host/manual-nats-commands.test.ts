@@ -10,38 +10,49 @@ import {
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import type { NatsRole } from '../../../src/net/bus/nkey.ts';
-import { INBOX_PREFIX, permissionsConf } from '../../../src/cluster/nats-server/nats-permissions.ts';
 import { PREDASTORE, TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { natsCommandsOfManual, type ManualCommand } from '../../support/manual-commands.ts';
 import { hasNatsCli } from '../../support/outside-client.ts';
 import { until } from '../../support/until.ts';
 
-/** The page about Spinifex also has commands for Spinifex's own servers, which need no key of ours. */
+/**
+ * The page about Spinifex also has commands for Spinifex's own servers, which need no key of ours. The page
+ * about debugging has its own test.
+ */
 const COMMANDS = natsCommandsOfManual().filter(
-  ({ page, keyLine }) => keyLine !== '' || page !== 'docs/guide/spinifex.md',
+  ({ page, keyLine }) =>
+    page !== 'docs/guide/debug.md' && (keyLine !== '' || page !== 'docs/guide/spinifex.md'),
 );
 
 test('the commands of the manual are found', () => {
-  const pages = [
-    'README.md',
-    'docs/guide/events.md',
-    'docs/reference/nats-api.md',
-    'docs/reference/troubleshooting.md',
-  ];
+  const pages = ['README.md', 'docs/guide/events.md', 'docs/reference/nats-api.md'];
   expect(COMMANDS.map(({ page }) => page)).toEqual(expect.arrayContaining(pages));
 });
 
-test.each(COMMANDS)('$page names a key that fits $command', ({ keyLine, command }) => {
+test.each(COMMANDS)('$page names a key for $command', ({ keyLine }) => {
   expect(keyLine).toMatch(/^eval "\$\(predastore client-key /);
-  const role = (/--role (\w+)/.exec(keyLine)?.[1] ?? 'client') as NatsRole;
-  expect(command).toContain(` --inbox-prefix=${INBOX_PREFIX[role]} `);
-  const subject = / sub '(.*?)'/.exec(command)?.[1] ?? `${INBOX_PREFIX[role]}.reply`;
-  const allowed = permissionsConf(role)
-    .split('subscribe')[1]
-    ?.match(/[^"\s]+(?=>")/g);
-  expect(allowed?.filter((prefix) => subject.startsWith(prefix))).not.toEqual([]);
 });
+
+/** Lines from the manual of 0.7.0, which scripts may have copied. */
+const RELEASED = [
+  ['client', `req s3.headobject '{"Bucket":"photos","Key":"cat"}' -H X-Account-ID:0`],
+  ['client', "sub 's3.events.photos.>'"],
+  ['node', "sub 's3.node.>'"],
+  ['operator', 'micro ls'],
+  ['operator', "req s3.admin.2.status '{}'"],
+  ['operator', 'kv get s3 b.photos --raw'],
+  ['operator', 'stream report'],
+].map(([role, words]) => ({
+  page: '0.7.0',
+  keyLine: `eval "$(predastore client-key --role ${role} key.nk)"`,
+  command: `nats --inbox-prefix=_INBOX_${role} ${words}`,
+}));
+
+const WITHOUT_PREFIX = RELEASED.map(({ keyLine, command }) => ({
+  page: 'any role',
+  keyLine,
+  command: command.replace(/ --inbox-prefix=\S+/, ''),
+}));
 
 (hasNatsCli() ? describe : describe.skip)('with the real CLI', () => {
   const Bucket = 'photos';
@@ -72,7 +83,7 @@ test.each(COMMANDS)('$page names a key that fits $command', ({ keyLine, command 
     const { directory } = cluster;
     const script = `predastore() { "${process.execPath}" "${PREDASTORE}" "$@"; }
       nats() { command nats --server "\${NATS_URL:?}" --timeout 20s "$@" 2>&1 </dev/null; }
-      ${keyLine.replace('/tmp/', '').replace(/( my-cluster| 3node)?\)"$/, ` ${join(directory, 'later.toml')})"`)}
+      ${keyLine.replace('/tmp/', '').replace(/\)"$/, ` ${join(directory, 'later.toml')})"`)}
       ${command.replace(/X-Account-ID:\d+/, `X-Account-ID:${TEST_CREDENTIALS.accountId}`)}`;
     const env = { PATH: process.env['PATH'], HOME: directory, PREDA_DIR: directory };
     return (await promisify(execFile)('sh', ['-ec', script], { cwd: directory, env })).stdout;
@@ -88,7 +99,7 @@ test.each(COMMANDS)('$page names a key that fits $command', ({ keyLine, command 
     return said;
   }
 
-  test.each(COMMANDS)(
+  test.each([...COMMANDS, ...RELEASED, ...WITHOUT_PREFIX])(
     '$page: $command',
     async (entry) => {
       const isSubscription = entry.command.includes(' sub ');
