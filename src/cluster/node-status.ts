@@ -68,6 +68,8 @@ export interface StatusSources {
   readonly members?: { readonly isAboutToGrow: boolean };
   /** Absent on a fenced node. */
   readonly features?: { status(): StatusFields };
+  /** Absent on a fenced node. */
+  readonly doctor?: { status(): StatusFields };
   /** Of the S3 endpoint; absent: it has none. */
   readonly certificate: Pick<ServedCertificate, 'expiresMs'> | undefined;
   /** Absent unless the node is a `[[host]]` with a meta node. */
@@ -175,6 +177,7 @@ function problemsOf(status: MemberStatus, sources: StatusSources): StatusFields 
   const { replicaProblem, commitProblem, isViewDamaged, isViewContested } = status;
   const [{ viewProblem }, pressure] = [sources.metadata, sources.pressure?.()];
   return {
+    ...sources.doctor?.status(),
     ...(pressure !== undefined && { pressure }),
     ...((isViewDamaged || isViewContested) && { view_damaged: true }),
     ...(viewProblem !== undefined && { view_problem: viewProblem }),

@@ -18,3 +18,18 @@ export const findings = list(
   }),
   'What is wrong, worst first; absent before 0.7.0.',
 );
+
+/** Results of the checks that a node makes on its machine. */
+export const machineChecks = (about: string) =>
+  list(
+    200,
+    object({
+      check: text(64, 'What was checked, such as `ports` or `fsync`. Later versions may add names.'),
+      result: oneOf(['ok', 'warning', 'failed', 'unknown'], '`unknown`: the check could not be made.'),
+      detail: text(1024, 'What was observed.'),
+      remedy: text(1024, 'What to do; absent if the result is `ok`.').optional(),
+      code: text(64, 'The code of the finding, if the result is one.').optional(),
+      severity: oneOf(SEVERITIES, 'Absent: only a result of `failed` needs a person.').optional(),
+    }),
+    about,
+  );

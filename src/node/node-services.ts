@@ -6,7 +6,7 @@ import { loggedByNodes } from '../features/access-log/service-calls.ts';
 import type { Bus } from '../net/bus/connection.ts';
 import { directObjects } from '../net/bus/rpc/direct-call.ts';
 import { createClient, type Client, type ClientOptions } from '../net/client/client.ts';
-import { doctorHandler } from '../cluster/doctor/node-doctor.ts';
+import { startDoctor, type NodeDoctor } from '../cluster/doctor/node-doctor.ts';
 import type { Enrollment } from '../cluster/enrollment/server/start-enrollment.ts';
 import type { Readiness } from '../s3/gateway/node-routes.ts';
 import type { S3Client } from '../s3/gateway/s3-client.ts';
@@ -21,6 +21,7 @@ import { createInitialBuckets } from '../s3/service/buckets/initial-buckets.ts';
 import { withStartupRetry } from '../base/platform/startup-retry.ts';
 import type { ShardClient } from '../storage/shards/shard-client.ts';
 import type { DataDirectory } from '../storage/data-directory/data-directory.ts';
+import { checkKeys, fingerprintOf } from './check-start.ts';
 import type { RunningParts } from './running-parts.ts';
 import { observeLoad } from '../cluster/background-load.ts';
 import { ClusterRing } from '../cluster/cluster-ring.ts';
@@ -281,7 +282,7 @@ export class NodeServices {
   /** Starts the background tasks, and returns the handlers of the operations that report and control them. */
   async #startAdministration(
     { bus, metadata, membership, disks, members, shards, gateways, scheduler, ...others }: StorageParts,
-    { enrollment, identities }: Authorities,
+    authorities: Authorities,
     data: { readonly objects: Stores['objectContext']; readonly stores: Stores; readonly ring: ClusterRing },
   ): Promise<Administration> {
     const { config, node, firstCode } = this.#settings;
@@ -308,14 +309,14 @@ export class NodeServices {
     const reported = { ...sources, layoutLag, load, members, features, reencoding: reencoding.status };
     const watched = { layout, ring, membership, shards };
     const pace = await this.#parts.run('pace', () => startPaceReport(watched, metadata, this.#runtime));
-    const reports = await this.#startReports(ring, { ...reported, pace }, gateways);
+    const doctor = await this.#startDoctor({ bus, metadata, disks }, authorities);
+    const reports = await this.#startReports(ring, { ...reported, pace, doctor }, gateways);
     const peers = await this.#parts.run('peer watch', () => startPeerWatch(watched, this.#runtime));
     const reach = { config, ring, peers };
     const logger = this.#runtime.logger.child({ part: 'ring' });
     const changes = new RingChanges({ ...stored, members, layout, statuses, clock, logger });
     this.maintenance = maintenance;
     this.#traffic.repairs = () => maintenance.report.repair;
-    const examined = { settings: this.#settings, members: metadata.members, bus, ...reports };
     const changeRing: Administration['changeRing'] = async (request) => ({
       ...(await changes.answer(request)),
       ...gateways.describe(),
@@ -325,7 +326,7 @@ export class NodeServices {
       AdminHealth: reports.adminHealth,
       AdminMaintenance: maintenanceHandler(self, maintenance, { clock, scheduler }),
       AdminMembership: changeRing,
-      ...enrollment.admin,
+      ...authorities.enrollment.admin,
       ...lost.admin,
       ...settingsHandlers({ layout, members: metadata.members, connection: bus.control }, this.#runtime),
       AdminClock: this.time.answer,
@@ -335,10 +336,7 @@ export class NodeServices {
         finalizeUpgrade({ config, metadata, statuses, traffic: this.#traffic, logger }),
       AdminErasure: reencoding.answer,
       AdminConvertBucket: reencoding.convert,
-      AdminDoctor: doctorHandler(
-        { ...examined, metadata, iam: identities.iam, webhooks: metadata.records(WEBHOOKS) },
-        this.#runtime,
-      ),
+      AdminDoctor: doctor.answer,
     });
     const catchUp = startFirstCatchUp(self, { config, statuses, metadata, ring }, this.#runtime);
     const readiness = async (): Promise<Readiness> => {
@@ -347,6 +345,23 @@ export class NodeServices {
       return lacks === undefined ? own : { ...own, lacks };
     };
     return { nodeHandlers, changeRing, readiness, reencoding };
+  }
+
+  #startDoctor(
+    { bus, metadata, disks }: Pick<StorageParts, 'bus' | 'metadata' | 'disks'>,
+    { identities: { iam }, opened }: Authorities,
+  ): Promise<NodeDoctor> {
+    const [settings, clusterKey] = [this.#settings, fingerprintOf(opened.clusterKey)];
+    const stored = { metadata, members: metadata.members, webhooks: metadata.records(WEBHOOKS) };
+    const sources = {
+      settings,
+      bus,
+      disks,
+      iam,
+      ...stored,
+      checkKeys: () => checkKeys(settings, clusterKey),
+    };
+    return this.#parts.run('doctor', () => startDoctor(sources, this.#runtime));
   }
 
   async #startReclaimer({ metadata, shards, disks }: StorageParts): Promise<void> {

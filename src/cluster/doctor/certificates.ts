@@ -9,7 +9,7 @@ import { isIP } from 'node:net';
 import { messageOf } from '../../base/core/errors.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { EXPIRY_WARNING_MS, RENEW } from '../health/node-findings.ts';
-import { failed, ok, unknown, warning, type Check } from './check.ts';
+import { failed, found, ok, unknown, warning, type Check } from './check.ts';
 
 export interface CertificatePlan {
   readonly certFile: string;
@@ -31,9 +31,9 @@ export async function checkCertificate(
   try {
     certificate = new X509Certificate(cert);
     if (!certificate.checkPrivateKey(createPrivateKey(key)))
-      return failed('certificates', `${keyFile} is not the key of ${certFile}.`, RENEW);
+      return found('certificate-unusable', `${keyFile} is not the key of ${certFile}.`, RENEW);
   } catch (error) {
-    return failed('certificates', `${certFile} or its key is not valid PEM: ${messageOf(error)}.`, RENEW);
+    return found('certificate-unusable', `${certFile} or its key is invalid: ${messageOf(error)}.`, RENEW);
   } finally {
     key.fill(0);
   }
@@ -47,7 +47,8 @@ export async function checkCertificate(
   if (expiry.result !== 'ok' || names.some((name) => covers(certificate, name))) return expiry;
   const remedy =
     'Add the name that clients use to [s3] domains, or use a certificate for one of these names.';
-  return warning('certificates', `${certFile} is valid for none of ${names.join(', ')}.`, remedy);
+  const detail = `${certFile} is valid for none of ${names.join(', ')}.`;
+  return { ...warning('certificates', detail, remedy), severity: 'warning' };
 }
 
 function checkExpiry(subject: string, expiresMs: number, nowMs: number): Check {

@@ -6,6 +6,7 @@
 
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { messageOf } from '../../base/core/errors.ts';
+import { MACHINE_KINDS, type MachineCode } from '../health/machine-findings.ts';
 
 export type Check = ReplyOf<'AdminDoctor'>['checks'][number];
 export type Result = Check['result'];
@@ -53,6 +54,12 @@ const problem =
 export const failed = problem('failed');
 export const warning = problem('warning');
 export const unknown = problem('unknown');
+
+/** A result that is also a finding. Its kind decides the name of the check and the severity. */
+export function found(code: MachineCode, detail: string, remedy: string): Check {
+  const { check, severity } = MACHINE_KINDS[code];
+  return { ...(severity === 'critical' ? failed : warning)(check, detail, remedy), code, severity };
+}
 
 export function worstFirst<T extends Check>(checks: readonly T[]): T[] {
   return checks.toSorted((a, b) => RESULTS.indexOf(a.result) - RESULTS.indexOf(b.result));

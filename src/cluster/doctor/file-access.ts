@@ -7,7 +7,7 @@ import type { Stats } from 'node:fs';
 import { access, constants, lstat, opendir, readFile, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { ifExists } from '../../base/platform/if-exists.ts';
-import { failed, ok, warning, type Check } from './check.ts';
+import { found, ok, warning, type Check } from './check.ts';
 import { PROBE_FILE_PREFIX } from './fsync-latency.ts';
 import { shellQuoted } from '../../base/core/text.ts';
 import { isSystemEntry } from '../../storage/data-directory/system-entries.ts';
@@ -47,56 +47,54 @@ export async function accountOf(user: number | string): Promise<Account | undefi
 }
 
 export async function checkFile({ path, exposingBits, isKey }: NeededFile, user: Account): Promise<Check> {
-  const found = await ifExists(stat(path));
-  if (found === undefined) {
+  const code = isKey ? 'key-file-unusable' : 'file-unusable';
+  const stats = await ifExists(stat(path));
+  if (stats === undefined) {
     const remedy = 'Restore it from a backup or another node. A new key cannot read existing data.';
-    return failed('files', `${path} does not exist.`, isKey ? remedy : 'Restore it, or correct its path.');
+    return found(code, `${path} does not exist.`, isKey ? remedy : 'Restore it, or correct its path.');
   }
   const closed = await closedParent(path, user);
   if (closed !== undefined) return closed;
-  const detail = `${path} has mode ${modeOf(found)}`;
+  const detail = `${path} has mode ${modeOf(stats)}`;
   if (!(await permits(path, user, READ))) {
     const remedy = `Run \`chown ${user.name} ${shellQuoted(path)} && chmod u+r ${shellQuoted(path)}\`.`;
-    return failed('files', `${detail} and owner ${found.uid}, so user ${user.name} cannot read it.`, remedy);
+    return found(code, `${detail} and owner ${stats.uid}, so user ${user.name} cannot read it.`, remedy);
   }
-  if ((found.mode & exposingBits) === 0) return ok('files', `${detail}, and user ${user.name} can read it.`);
+  if ((stats.mode & exposingBits) === 0) return ok('files', `${detail}, and user ${user.name} can read it.`);
   const remedy = `Run \`chown ${user.name} ${shellQuoted(path)} && chmod 600 ${shellQuoted(path)}\`.`;
-  return (isKey ? failed : warning)('files', `${detail}, so other users have access to the secret.`, remedy);
+  const exposure = `${detail}, so other users have access to the secret.`;
+  return isKey ? found(code, exposure, remedy) : warning('files', exposure, remedy);
 }
 
 /** Checks a directory that the node writes, and a sample of what is in it. */
 export async function checkDirectory(path: string, user: Account): Promise<Check> {
   const top = await ifExists(stat(path));
-  if (top === undefined)
-    return failed(
-      'files',
-      `${path} does not exist.`,
-      'Mount its disk, or start the node for the first time.',
-    );
+  const mount = 'Mount its disk, or start the node for the first time.';
+  if (top === undefined) return found('file-unusable', `${path} does not exist.`, mount);
   const closed = await closedParent(path, user);
   if (closed !== undefined) return closed;
   // The root of a Kubernetes volume belongs to root, and the node writes to it through its group.
   const rights = await Promise.all([READ, WRITE, SEARCH].map((bit) => permits(path, user, bit)));
   const isShared = top.uid !== user.uid && rights.every(Boolean);
   let count = 0;
-  for await (const [entry, found] of sampleOf(path, top)) {
+  for await (const [entry, stats] of sampleOf(path, top)) {
     count += 1;
-    const problem = entry === path && isShared ? undefined : problemOf(found, user);
+    const problem = entry === path && isShared ? undefined : problemOf(stats, user);
     if (problem === undefined) continue;
     const remedy = `Run \`chown -R ${user.name} ${shellQuoted(path)} && chmod -R u+rwX ${shellQuoted(path)}\`.`;
-    return failed('files', `${entry} ${problem}.`, remedy);
+    return found('file-unusable', `${entry} ${problem}.`, remedy);
   }
   if ((top.mode & 0o002) !== 0)
     return warning('files', `Every user can write to ${path}.`, `Run \`chmod 700 ${shellQuoted(path)}\`.`);
   return ok('files', `User ${user.name} can use the ${count} entries of ${path} that were sampled.`);
 }
 
-function problemOf(found: Stats, user: Account): string | undefined {
-  if (found.uid !== user.uid) return `belongs to another user than ${user.name}, who runs the node`;
-  const needed = found.isDirectory() ? 0o700 : 0o400;
-  return (found.mode & needed) === needed
+function problemOf(stats: Stats, user: Account): string | undefined {
+  if (stats.uid !== user.uid) return `belongs to another user than ${user.name}, who runs the node`;
+  const needed = stats.isDirectory() ? 0o700 : 0o400;
+  return (stats.mode & needed) === needed
     ? undefined
-    : `has mode ${modeOf(found)}, which locks out its owner`;
+    : `has mode ${modeOf(stats)}, which locks out its owner`;
 }
 
 /** Walks breadth first and follows no links. The running node may delete entries meanwhile. */
@@ -106,12 +104,12 @@ async function* sampleOf(path: string, top: Stats): AsyncGenerator<readonly [str
   let count = 0;
   for (const directory of directories) {
     for (const entry of await firstEntries(directory)) {
-      const found = await ifExists(lstat(entry));
-      if (found === undefined || found.isSymbolicLink()) continue;
-      yield [entry, found];
+      const stats = await ifExists(lstat(entry));
+      if (stats === undefined || stats.isSymbolicLink()) continue;
+      yield [entry, stats];
       count += 1;
       if (count >= ENTRIES_MAX) return;
-      if (found.isDirectory()) directories.push(entry);
+      if (stats.isDirectory()) directories.push(entry);
     }
   }
 }
@@ -129,7 +127,7 @@ async function closedParent(path: string, user: Account): Promise<Check | undefi
   for (let parent = dirname(resolve(path)); parent !== '/'; parent = dirname(parent)) {
     if (await permits(parent, user, SEARCH)) continue;
     const remedy = `Run \`chmod o+x ${shellQuoted(parent)}\`, or give the directory to that user's group.`;
-    return failed('files', `User ${user.name} cannot enter ${parent}, which holds ${path}.`, remedy);
+    return found('file-unusable', `User ${user.name} cannot enter ${parent}, which holds ${path}.`, remedy);
   }
   return undefined;
 }

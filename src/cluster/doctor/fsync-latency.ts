@@ -21,7 +21,7 @@ const CHECK_DISK = 'Look for errors in `dmesg` and `smartctl -a DEVICE`, and rep
 
 export interface DiskRuntime {
   readonly files: Files;
-  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly clock: Clock;
   readonly random: Random;
 }
 

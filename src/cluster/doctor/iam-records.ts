@@ -1,23 +1,14 @@
 // Reports the records of Spinifex's IAM buckets that a node cannot read.
 
+import type { IamIdentities } from '../../auth/iam/iam-identities.ts';
+import type { BucketInspection } from '../../auth/iam/record-source.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { failed, ok, unknown, warning, type Check } from './check.ts';
 
 const EXAMPLES_MAX = 3;
 
-interface BucketInspection {
-  readonly bucket: string;
-  readonly records: number;
-  readonly unreadable: readonly { readonly key: string; readonly field?: string; readonly reason: string }[];
-  readonly unknownVersion: string | undefined;
-}
-
-export interface IamInspector {
-  inspect(): Promise<readonly BucketInspection[]>;
-}
-
 /** Returns no result on a node without `[iam]`. */
-export async function checkIamRecords(iam: IamInspector | undefined): Promise<readonly Check[]> {
+export async function checkIamRecords(iam: IamIdentities | undefined): Promise<readonly Check[]> {
   if (iam === undefined) return [];
   try {
     return checksOf(await iam.inspect());
@@ -58,5 +49,5 @@ function unreadableIn({ bucket, unreadable }: BucketInspection): readonly Check[
 function versionOf({ bucket, unknownVersion }: BucketInspection): readonly Check[] {
   if (unknownVersion === undefined) return [];
   const detail = `${bucket} has the unknown format version ${unknownVersion}, so the node may misread its records.`;
-  return [warning('iam', detail, 'Upgrade Predastore.')];
+  return [{ ...warning('iam', detail, 'Upgrade Predastore.'), severity: 'warning' }];
 }

@@ -1,5 +1,5 @@
-// Runs the checks of one node on its own machine. A running node does that for `s3.admin.doctor`, and the
-// command does it for a local node that cannot.
+// Runs the checks of one node on its own machine. A running node does that by itself (node-doctor.ts), and
+// the command does it for a local node that cannot.
 //
 // Invariants:
 //   1. The checks end within a bounded time, even if a disk hangs.
@@ -7,83 +7,82 @@
 
 import { fixedNamesOf } from '../../contracts/config/config.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
-import { messageOf } from '../../base/core/errors.ts';
-import type { NodeId } from '../../base/core/ids.ts';
+import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import { dataDirectoryOf, type DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import { requireMetadataMounted } from '../../storage/data-directory/metadata-location.ts';
 import { clusterKeyFileOf } from '../../storage/data-directory/node-keys.ts';
 import { certificateFilesIn } from '../../net/pki/certificate-files.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
-import type { Runtime } from '../../base/platform/runtime.ts';
-import type { Files } from '../../base/platform/files.ts';
 import { nativeCoreState } from '../../base/platform/native-status.ts';
 import { checkCertificate } from './certificates.ts';
-import { attempt, failed, unknown, warning, type Check, type CheckName } from './check.ts';
+import { attempt, failed, found, ok, unknown, type Check, type CheckName } from './check.ts';
 import { checkConfigFile } from './config-file.ts';
 import { checkDirectory, checkFile, type Account, type NeededFile } from './file-access.ts';
-import { checkFsync, hungDisk } from './fsync-latency.ts';
+import { checkFsync, hungDisk, type DiskRuntime } from './fsync-latency.ts';
 import { checkDescriptors, checkUdpBuffers } from './kernel-limits.ts';
 import { checkPorts } from './ports.ts';
 import { checkFileSystem } from './production.ts';
-import { shellQuoted } from '../../base/core/text.ts';
 
 const DISK_TIMEOUT_MS = 10_000;
-
-export interface DoctorRuntime extends Pick<Runtime, 'clock' | 'random'> {
-  readonly files: Files;
-}
-
-export interface CheckedDisk {
-  readonly path: string;
-  /** `metadata`, or the state that a running node reports for a shard disk. */
-  readonly state?: string;
-  /** The checks do not touch a disk with a problem, because it may be unmounted. */
-  readonly problem?: string | undefined;
-}
 
 export interface Subject {
   /** With the nodes that are in force, which may differ from those of the file. */
   readonly settings: NodeSettings;
-  readonly disks: readonly CheckedDisk[];
+  /** The checks do not touch a disk with a problem, because it may be unmounted. */
+  readonly disks: readonly { readonly path: string; readonly problem?: string | undefined }[];
   /** The user who runs the node. */
   readonly user: Account;
   /** Undefined while the node is stopped. */
   readonly pid: number | undefined;
+  /** Rejects as a start would, if a key file holds another key than the node needs. */
+  readonly checkKeys: () => Promise<void>;
 }
 
 export class MachineChecks {
-  readonly #runtime: DoctorRuntime;
+  readonly #runtime: DiskRuntime;
   readonly #running = new Map<string, Promise<readonly Check[]>>();
 
-  constructor(runtime: DoctorRuntime) {
+  constructor(runtime: DiskRuntime) {
     this.#runtime = runtime;
   }
 
-  async run({ settings, disks: shardDisks, user, pid }: Subject): Promise<readonly Check[]> {
-    const { config, node, basePath } = settings;
-    const directory = dataDirectoryOf(basePath, node.id);
-    const disks = [...metadataDisk(directory), ...shardDisks];
-    const usable = disks.filter(({ problem }) => problem === undefined).map(({ path }) => path);
-    const paths = [...new Set([directory.path, ...usable])];
+  async run(subject: Subject): Promise<readonly Check[]> {
+    const { config, node } = subject.settings;
     const usesQuic = config.transport === 'quic' && node.storage !== undefined;
-    const file = checkConfigFile(config.file);
     const groups = await Promise.all([
       attempt('ports', () => checkPorts(config, node.id, this.#runtime)),
       attempt('udp-buffers', () => (usesQuic ? checkUdpBuffers(nativeCoreState === 'loaded') : [])),
-      attempt('descriptors', () => checkDescriptors(pid)),
+      attempt('descriptors', () => checkDescriptors(subject.pid)),
+      this.files(subject),
+      this.directories(subject),
+      ...usablePaths(subject).map((path) =>
+        this.#onDisk('fsync', path, () => checkFsync(path, this.#runtime)),
+      ),
+    ]);
+    return [...groups.flat(), ...metadataProblem(directoryOf(subject))];
+  }
+
+  /** Checks the few files that a start reads first. */
+  async files(subject: Subject): Promise<readonly Check[]> {
+    const [{ settings, user }, directory] = [subject, directoryOf(subject)];
+    const file = checkConfigFile(settings.config.file);
+    const groups = await Promise.all([
       ...neededFiles(settings, directory, file.furtherFiles).map((needed) =>
         this.#onDisk('files', needed.path, () => checkFile(needed, user)),
       ),
-      ...paths.map((path) => this.#onDisk('files', path, () => checkDirectory(path, user))),
-      ...paths.map((path) => this.#onDisk('fsync', path, () => checkFsync(path, this.#runtime))),
-      ...paths.map((path) => this.#onDisk('file-system', path, () => checkFileSystem(path))),
       this.#checkCertificate(settings, directory),
     ]);
-    return [
-      ...groups.flat(),
-      ...disks.flatMap((disk) => diskProblem(disk, node.id, directory)),
-      ...file.checks,
-    ];
+    const checks = [...groups.flat(), ...file.checks];
+    if (checks.some(({ code }) => code === 'key-file-unusable')) return checks;
+    return [...checks, ...(await this.#onDisk('files', 'A key', () => checkKeyContent(subject)))];
+  }
+
+  async directories(subject: Subject): Promise<readonly Check[]> {
+    const groups = usablePaths(subject).flatMap((path) => [
+      this.#onDisk('files', path, () => checkDirectory(path, subject.user)),
+      this.#onDisk('file-system', path, () => checkFileSystem(path)),
+    ]);
+    return (await Promise.all(groups)).flat();
   }
 
   async #checkCertificate(
@@ -134,28 +133,38 @@ function neededFiles(
   ];
 }
 
-/** The disk of --metadata-path, if the node has one. */
-function metadataDisk({ path, metadata }: DataDirectory): readonly CheckedDisk[] {
-  if (metadata === path) return [];
+async function checkKeyContent({ checkKeys }: Subject): Promise<Check> {
   try {
-    requireMetadataMounted(path);
-    return [{ path: metadata }];
+    await checkKeys();
+    return ok('files', 'The key files hold the keys that the node needs.');
   } catch (error) {
-    return [{ path: metadata, state: 'metadata', problem: messageOf(error) }];
+    if (errorCodeOf(error) !== 'invalid-key-file') throw error;
+    const detail = `A key file holds another key than the node needs: ${messageOf(error)}`;
+    return found(
+      'key-file-unusable',
+      detail.replace(/\.?$/, '.'),
+      'Restore the file, or finish the rotation.',
+    );
   }
 }
 
-function diskProblem(
-  { path, state, problem }: CheckedDisk,
-  node: NodeId,
-  { segments }: DataDirectory,
-): readonly Check[] {
-  if (problem === undefined) return [];
-  const detail = `The disk ${path} has a problem and was not measured: ${problem}`;
-  if (state === 'metadata') return [failed('disks', `The metadata disk ${path} cannot be used.`, problem)];
-  if (state === 'draining') return [warning('disks', detail, 'See `predastore disk list`.')];
-  if (path === segments)
-    return [failed('disks', detail, 'Repair the disk, or follow docs/guide/recovery.md.')];
-  const remedy = `Mount or repair the disk, or replace it with \`predastore disk replace ${shellQuoted(path)} --node ${node}\` while the node runs.`;
-  return [failed('disks', detail, remedy)];
+function directoryOf({ settings }: Subject): DataDirectory {
+  return dataDirectoryOf(settings.basePath, settings.node.id);
+}
+
+function usablePaths(subject: Subject): readonly string[] {
+  const directory = directoryOf(subject);
+  const metadata = metadataProblem(directory).length === 0 ? [directory.metadata] : [];
+  const disks = subject.disks.flatMap(({ path, problem }) => (problem === undefined ? path : []));
+  return [...new Set([directory.path, ...metadata, ...disks])];
+}
+
+/** Of the disk of --metadata-path, if the node has one. */
+function metadataProblem({ path, metadata }: DataDirectory): readonly Check[] {
+  try {
+    if (metadata !== path) requireMetadataMounted(path);
+    return [];
+  } catch (error) {
+    return [failed('disks', `The metadata disk ${metadata} cannot be used.`, messageOf(error))];
+  }
 }

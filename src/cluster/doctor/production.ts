@@ -6,11 +6,11 @@ import { execFile } from 'node:child_process';
 import { promises } from 'node:fs';
 import { promisify } from 'node:util';
 import { bytesText } from '../../base/core/amounts.ts';
-import { ok, unknown, warning, type Check } from './check.ts';
+import { found, ok, unknown, warning, type Check } from './check.ts';
 
 /** What the kernel leaves of 2 GB. */
 const MEMORY_BYTES_MIN = 1.7e9;
-const IP_TIMEOUT_MS = 3_000;
+const PROGRAM_TIMEOUT_MS = 3_000;
 /** By the magic numbers of statfs(2). */
 const SUITABLE = new Map([
   [0xef53, 'ext4'],
@@ -32,7 +32,7 @@ export async function checkFileSystem(path: string): Promise<Check> {
   const [good, bad] = [SUITABLE.get(type), UNSUITABLE.get(type)];
   if (good !== undefined) return ok('file-system', `${path} is on ${good}.`);
   const remedy = 'In production, keep the data on a local disk with a file system such as ext4 or XFS.';
-  if (bad !== undefined) return warning('file-system', `${path} is on ${bad}.`, remedy);
+  if (bad !== undefined) return found('unsafe-file-system', `${path} is on ${bad}.`, remedy);
   return unknown('file-system', `${path} is on a file system of type 0x${type.toString(16)}.`, remedy);
 }
 
@@ -44,14 +44,28 @@ export function checkMemory(limitBytes: number): Check {
 
 /** `address` is the IP address at which the other nodes reach this machine. */
 export async function checkFixedAddress(address: string, program = 'ip'): Promise<Check> {
-  const args = ['-oneline', 'address', 'show', 'to', address];
-  const answer = await promisify(execFile)(program, args, { timeout: IP_TIMEOUT_MS }).then(
-    ({ stdout }) => stdout.trim(),
-    () => '', // reported below as unknown
-  );
+  const answer = await outputOf(program, ['-oneline', 'address', 'show', 'to', address]);
   const remedy = 'Make it static, unless the DHCP server reserves it for this machine.';
   if (answer === '') return unknown('address', `ip did not say whether ${address} is static.`, remedy);
   if (/\sdynamic\s/.test(answer))
     return warning('address', `The address ${address} is leased, and may change.`, remedy);
   return ok('address', `The address ${address} is static.`);
+}
+
+/** Covers what the finding `clock-wrong` cannot see: small errors, a single node, and a common error. */
+export async function checkSynchronization(program = 'timedatectl'): Promise<Check> {
+  const answer = await outputOf(program, ['show', '--property=NTPSynchronized', '--value']);
+  const remedy = 'Synchronize the clocks with NTP, for example with `timedatectl set-ntp true` or chrony.';
+  if (answer === 'yes') return ok('clock', 'The clock of this machine is synchronized with NTP.');
+  if (answer === 'no') return warning('clock', 'The clock of this machine is not synchronized.', remedy);
+  const detail = 'timedatectl did not say whether the clock of this machine is synchronized.';
+  return unknown('clock', detail, 'Check the NTP client of this machine, or that of its host.');
+}
+
+/** Empty if the program fails, which the callers report as unknown. */
+function outputOf(program: string, args: readonly string[]): Promise<string> {
+  return promisify(execFile)(program, args, { timeout: PROGRAM_TIMEOUT_MS }).then(
+    ({ stdout }) => stdout.trim(),
+    () => '',
+  );
 }

@@ -44,7 +44,7 @@ const finding = declareFindings({
   'drain-stalled': {
     severity: 'advice',
     meaning: 'Shards cannot leave a disk that is being drained.',
-    remedy: 'Keep the disk until it is empty.',
+    remedy: 'Keep the disk until it is empty, which "predastore disk list" shows.',
     check: 'disks',
   },
 });

@@ -2,7 +2,9 @@
 
 import { DAY_MS } from '../../base/platform/clock.ts';
 import { releaseText } from '../../base/platform/version.ts';
+import { UNUSABLE } from '../layout/edited-file.ts';
 import { declareFindings, detected, type Detection } from './findings.ts';
+import { machineFindingsOf } from './machine-findings.ts';
 import { nodeList } from './phrases.ts';
 import type { NodeObservation } from './shard-state.ts';
 
@@ -41,6 +43,12 @@ const finding = declareFindings({
     meaning: 'Two processes have served as the same node, as after a machine was cloned.',
     remedy: 'Stop the one that started later, and keep its disks. Then restart the other.',
   },
+  'config-invalid': {
+    severity: 'critical',
+    meaning: 'A node would not start with its configuration file as it is now.',
+    remedy: 'Do not stop the node until this is corrected.',
+    check: 'configuration',
+  },
   'certificate-expired': {
     severity: 'critical',
     meaning: 'Clients refuse the S3 certificate of a node.',
@@ -74,7 +82,7 @@ const finding = declareFindings({
   'config-conflict': {
     severity: 'warning',
     meaning:
-      'The configuration of a node is invalid, has changed since its start, or disagrees with the cluster. Correct the file, or restart the node to apply it.',
+      'The configuration of a node has changed since its start, or disagrees with the cluster. Correct the file, or restart the node to apply it.',
     remedy: CONFLICT_REMEDY,
     check: 'configuration',
   },
@@ -119,6 +127,8 @@ export function nodeFindingsOf(nodes: readonly NodeObservation[], nowMs: number)
     return [...ids].map(([text, same]) => finding(code, same, `${subject} ${nodeList(same)}: ${text}`));
   };
   return [
+    ...nodes.flatMap(machineFindingsOf),
+    ...shared('config-invalid', 'Correct the configuration of', (status) => conflictsOf(status, true)),
     ...shared('overloaded', 'Requests are refused by', (status) => status.pressure),
     ...shared('vault-unavailable', 'Vault cannot be used by', (status) => status.vault_problem),
     ...shared('kms-key-unreadable', 'KMS keys cannot be decrypted by', (one) =>
@@ -132,11 +142,15 @@ export function nodeFindingsOf(nodes: readonly NodeObservation[], nowMs: number)
     ...nodes.flatMap((node) => detected(certificateFinding(node, nowMs), viewFinding(node))),
     ...shared('deletions-held', 'Held on', (status) => holdsOf(status, false)),
     ...shared('deletions-held', 'Delayed on', (status) => holdsOf(status, true)),
-    ...shared('config-conflict', 'Check the configuration of', (status) => status.config_conflicts),
+    ...shared('config-conflict', 'Check the configuration of', (status) => conflictsOf(status, false)),
     ...shared('spinifex-probe', 'Spinifex cannot probe', (status) => status.node_status_problem),
     ...shared('no-native-core', 'The native core is not loaded on', (status) => status.native_core_problem),
     ...upgradeFindings(nodes.flatMap(({ status }) => status ?? [])),
   ];
+}
+
+function conflictsOf({ config_conflicts: all = [] }: Partial<Status>, isInvalid: boolean): readonly string[] {
+  return all.filter((text) => (text === UNUSABLE) === isInvalid);
 }
 
 function holdsOf({ deletion_holds: holds = [] }: Partial<Status>, onlyDelays: boolean): readonly string[] {

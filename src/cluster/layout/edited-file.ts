@@ -14,7 +14,7 @@ import { isTable } from '../../contracts/config/schema.ts';
 import { LAYOUT_TABLES } from '../../contracts/config/setting-keys.ts';
 
 export const NEEDS_RESTART = 'The node needs a restart to apply';
-const UNUSABLE =
+export const UNUSABLE =
   'The node would not start with its file as it is now. Run "predastore config check --local" on its machine.';
 
 export class EditedFile {

@@ -15,7 +15,7 @@ import { blockedPorts, unreachableNodes, unreachablePorts } from '../peer-ports.
 import { reencodingStatus } from '../reencoding-status.ts';
 import { workQueue } from '../work-queue-status.ts';
 import { counter, dictionary, flag, integer, list, number, object, oneOf, text } from '../shape.ts';
-import { findings } from '../findings.ts';
+import { findings, machineChecks } from '../findings.ts';
 import { deletionHolds } from '../deletion-holds.ts';
 
 const lifecycle = object(
@@ -210,6 +210,9 @@ export const adminStatus = operation('AdminStatus', {
     ).optional(),
     duplicated: flag('Another process has started as this node while one was running.').optional(),
     deletion_holds: deletionHolds,
+    machine_findings: machineChecks(
+      'What would prevent its next start or endangers its data; absent if nothing does, and up to 0.7.0.',
+    ).optional(),
     view_problem: text(1024, 'Why the node cannot read from its metadata view; absent if it can.').optional(),
     view_damaged: flag('Its view is corrupt or differs from another one; absent if it is sound.').optional(),
     pressure: text(1024, 'Why it refuses new requests with SlowDown; absent if it does not.').optional(),

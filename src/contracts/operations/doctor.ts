@@ -1,7 +1,8 @@
 // Declares the admin operation behind `predastore doctor`.
 
 import { operation } from '../declaration.ts';
-import { flag, integer, list, object, oneOf, text } from '../shape.ts';
+import { machineChecks } from '../findings.ts';
+import { flag, integer, text } from '../shape.ts';
 
 export const adminDoctor = operation('AdminDoctor', {
   kind: 'read',
@@ -16,15 +17,6 @@ export const adminDoctor = operation('AdminDoctor', {
   reply: {
     node_id: text(255, 'This node.'),
     time_ms: integer(Number.MAX_SAFE_INTEGER, 'Its clock, in milliseconds since 1970.'),
-    checks: list(
-      200,
-      object({
-        check: text(64, 'What was checked, such as `ports` or `fsync`. Later versions may add names.'),
-        result: oneOf(['ok', 'warning', 'failed', 'unknown'], '`unknown`: the check could not be made.'),
-        detail: text(1024, 'What was observed.'),
-        remedy: text(1024, 'What to do; absent if the result is `ok`.').optional(),
-      }),
-      'The results, worst first.',
-    ),
+    checks: machineChecks('The results, worst first.'),
   },
 });

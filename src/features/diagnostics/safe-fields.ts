@@ -24,6 +24,7 @@ const NODE_STATUS = fields(
   waiting_bytes waiting_seconds dead_bytes due_bytes due_seconds stuck_bytes reserved_bytes shortfall_bytes file_system
   near_full_bytes refusal
   room_bytes sync_ms`),
+    machine_findings: fields('check result detail remedy code severity'),
     deletion_holds: fields('cause steps only_delays summary reason remedy'),
     replication: fields('state oldest failed_versions'),
     metadata_mirrors: fields('state disks separate problem'),

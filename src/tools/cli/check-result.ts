@@ -9,7 +9,7 @@ const TEXT_MAX = 800;
 
 export interface Problem {
   readonly state: (typeof WORST_FIRST)[number];
-  /** Absent for a check of a machine. */
+  /** Absent for a check of a machine that is not a finding. */
   readonly code?: string;
   readonly text: string;
 }

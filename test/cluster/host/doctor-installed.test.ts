@@ -1,11 +1,12 @@
 // `predastore doctor` on a machine that `predastore init` has set up, with the faults that prevent a start.
 
+import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { appendFile, mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { appendFile, cp, mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { Machines } from '../../support/machines.ts';
-import { until } from '../../support/until.ts';
+import { until, untilValue } from '../../support/until.ts';
 
 const TIMEOUT_MS = 120_000;
 
@@ -49,6 +50,7 @@ test(
     await appendFile(file, '\nthis is no TOML\n');
     try {
       expect(await failures()).toMatch(/^configuration: .*cluster\.toml:\d+:\d+/m);
+      expect((await machine.predastore('check')).code).toBe(2);
     } finally {
       await writeFile(file, original);
     }
@@ -63,6 +65,36 @@ test(
     expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
   },
   TIMEOUT_MS,
+);
+
+test(
+  'a running node reports a key file that is gone or replaced, until it is restored',
+  async () => {
+    const [key, intact] = [join(machine.configDir, 'encryption.key'), join(machine.directory, 'intact')];
+    await machine.start();
+    await cp(machine.configDir, intact, { recursive: true });
+    const environment = join(intact, 'environment');
+    await writeFile(environment, (await readFile(environment, 'utf8')).replaceAll(machine.configDir, intact));
+    const original = await readFile(key);
+    const reported = (pattern) =>
+      untilValue(
+        async () => (await machine.predastore('status', '--config-dir', intact)).stdout,
+        (text) => pattern.test(text),
+        40_000,
+      );
+    await rename(key, `${key}.away`);
+    await reported(/does not exist\. \[key-file-unusable]/);
+    expect(await machine.predastore('check')).toMatchObject({
+      code: 2,
+      stdout: expect.stringContaining(`CRITICAL - Node 1: ${key} does not exist`),
+    });
+    await writeFile(key, randomBytes(32), { mode: 0o600 });
+    await reported(/^Degraded[^]*holds another key.*\[key-file-unusable]/);
+    await writeFile(key, original);
+    await reported(/^Healthy/);
+    await machine.stop();
+  },
+  2 * TIMEOUT_MS,
 );
 
 test(

@@ -140,7 +140,7 @@ test('a draining disk with a shard that cannot be moved', async () => {
   }
   await machine.start();
   await machine.json('disk', 'drain', disk);
-  await followRemedy(machine, 'doctor', 'See `predastore disk list`', async ({ run }) => {
+  await followRemedy(machine, 'doctor', 'Keep the disk until it is empty', async ({ run }) => {
     expect(await run('predastore disk list')).toContain('Add a disk, or wait for repair');
     await machine.json('config', 'set', 'repair.enabled', 'true');
     await machine.stop();

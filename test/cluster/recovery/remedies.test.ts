@@ -189,7 +189,11 @@ describe('on machines of init and join', () => {
     });
     await first.json(...WAIT);
     await pullDisk();
-    await followRemedy(second, 'doctor', 'Mount or repair the disk', ({ run }) => run('predastore'));
+    await first.stop();
+    await followRemedy(first, 'doctor', 'Mount or repair the disk', async ({ run }) => {
+      await first.start();
+      await run('predastore', { on: second });
+    });
   });
 
   test('a node that is down while the only metadata member restarts', async () => {

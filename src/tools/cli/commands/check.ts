@@ -6,11 +6,12 @@
 
 import { isPredastoreError, messageOf } from '../../../base/core/errors.ts';
 import { systemClock, within } from '../../../base/platform/clock.ts';
+import type { Finding } from '../../../cluster/health/findings.ts';
 import { printCheckResult, type Problem } from '../check-result.ts';
 import type { CHECK } from '../declarations/doctor.ts';
 import type { Input } from '../input.ts';
 import { clusterAccess } from './cluster-access.ts';
-import { machineRows, severityOf, stoppedNodeRows, type Row } from './doctor.ts';
+import { isCheckedAgain, machineRows, stoppedNodeRows, type Row } from './doctor.ts';
 import { statusFacts } from './status.ts';
 import type { StatusFacts } from './status-text.ts';
 import { timeoutMsOf } from './wait-until.ts';
@@ -19,7 +20,6 @@ export async function check(input: Input<typeof CHECK>): Promise<number> {
   // Nagios ends a plugin after 60 s.
   const { timeout = '50s', ...flags } = input.flags;
   const endMs = systemClock.monotonicMs() + timeoutMsOf(timeout);
-  const access = clusterAccess(input);
   const inTime = <T>(work: Promise<T>): Promise<T> =>
     within(
       systemClock,
@@ -29,21 +29,27 @@ export async function check(input: Input<typeof CHECK>): Promise<number> {
     );
   let facts: StatusFacts;
   try {
-    facts = await inTime(statusFacts(access));
+    facts = await inTime(statusFacts(clusterAccess(input)));
   } catch (error) {
-    return printCheckResult(flags, unanswered('The cluster', error));
+    // This command needs the key and the file of the node, so it cannot ask for a finding about them.
+    const isRefused = isPredastoreError(error) && ['invalid-key-file', 'invalid-config'].includes(error.code);
+    const rows = isRefused ? await inTime(machineRows({ ...input, flags }, [])).catch((): Row[] => []) : [];
+    const causes = rows.filter(({ code }) => code !== undefined).flatMap(machineProblems);
+    return printCheckResult(flags, [...causes, ...unanswered('The cluster', error)]);
   }
   const { state, summary, caught_up: isCaughtUp, reasons, findings = [] } = facts.health;
   const isOutage = state === 'unavailable';
   // The other machines would only wait for the same outage.
-  const rows = (isOutage ? stoppedNodeRows : machineRows)({ ...input, flags });
-  const ofMachines = await inTime(rows).then(
-    (all) => all.flatMap(machineProblems),
-    (error: unknown) => unanswered('The machines', error),
+  const asking = (isOutage ? stoppedNodeRows : machineRows)({ ...input, flags }, facts.nodes);
+  const [rows, ofMachines] = await inTime(asking).then(
+    (all) => [all, all.flatMap(machineProblems)] as const,
+    (error: unknown) => [[], unanswered('The machines', error)] as const,
   );
-  const problems = findings.flatMap(({ severity, code, message, remedy }) =>
-    needsPerson(severity) ? { state: severity, code, text: `${message} ${remedy}` } : [],
-  );
+  const problems = findings
+    .filter(({ code, nodes }) => !isCheckedAgain(code, nodes[0], rows))
+    .flatMap(({ severity, code, message, remedy }) =>
+      needsPerson(severity) ? { state: severity, code, text: `${message} ${remedy}` } : [],
+    );
   const progress = `The cluster is catching up by itself. ${reasons[0] ?? summary}`;
   if (!isOutage)
     return printCheckResult(flags, [...problems, ...ofMachines], isCaughtUp ? summary : progress);
@@ -53,14 +59,15 @@ export async function check(input: Input<typeof CHECK>): Promise<number> {
   return printCheckResult(flags, [{ ...cause, state: 'critical', text }, ...others]);
 }
 
-function needsPerson(severity: ReturnType<typeof severityOf>): severity is Problem['state'] {
+function needsPerson(severity: Finding['severity']): severity is Problem['state'] {
   return severity !== 'advice' && severity !== 'info';
 }
 
-function machineProblems(row: Row): readonly Problem[] {
-  const [state, { node, detail, remedy = '' }] = [severityOf(row), row];
+/** The checks that run only on request, and those of nodes up to 0.7.0, have no code. */
+function machineProblems({ node, result, detail, remedy = '', code, severity }: Row): readonly Problem[] {
+  const state = severity ?? (result === 'failed' ? 'critical' : 'info');
   const text = `${node === undefined ? '' : `Node ${node}: `}${detail} ${remedy}`;
-  return needsPerson(state) ? [{ state, text }] : [];
+  return needsPerson(state) ? [{ state, ...(code !== undefined && { code }), text }] : [];
 }
 
 function unanswered(subject: string, error: unknown): readonly Problem[] {

@@ -12,6 +12,7 @@ import type { ReplyOf } from '../../../contracts/operations.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
 import { nodeId, type NodeId } from '../../../base/core/ids.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
+import { isMachineCode } from '../../../cluster/health/machine-findings.ts';
 import { membersOf, observeNode, withWork } from '../../../cluster/health/observe.ts';
 import { isReady, type NodeObservation } from '../../../cluster/health/shard-state.ts';
 import {
@@ -131,14 +132,6 @@ export class ClusterWatcher {
     const node = nodes.find(({ status }) => status?.ready === true && status.removes_accounts === true);
     const answer = node && (await this.#calls?.ask<AccountRemovals>(node.id, 'AdminAccountRemovals', {}));
     return answer?.kind === 'answer' ? answer.result : answer?.reason;
-  }
-
-  /** Why a node is not ready according to its S3 endpoint, which answers before the node has a status. */
-  async waitingReasonOf(id: NodeId, membership: Membership | undefined): Promise<string | undefined> {
-    const { config } = this.#access;
-    const member = membership?.nodes.find(({ node }) => node === id);
-    const configured = config?.nodes.find((node) => node.id === id);
-    return refusalIn(await this.#probe(addressesOf(config, configured, member).endpoint, READY_PATH));
   }
 
   /** Why NATS was unavailable at the last poll. */
@@ -334,14 +327,15 @@ function pendingWorkOf(status: NodeState['status']): readonly string[] {
   ];
 }
 
-/** A cluster of `predastore dev` needs no advice on its machine, which has no code, or on its speed. */
+/** A cluster of `predastore dev` needs no advice on its machine or on its speed. */
 export function isNeedlessAdvice(
   nodes: readonly NodeState[],
   severity: string,
   code: string | undefined,
 ): boolean {
+  const isOfMachine = code === undefined || code === 'no-native-core' || isMachineCode(code);
   const isDevelopment = nodes.some(({ pid }) => pid !== undefined);
-  return isDevelopment && severity === 'advice' && (code === undefined || code === 'no-native-core');
+  return isDevelopment && severity === 'advice' && isOfMachine;
 }
 
 /** One line for the whole cluster; `perSecond` is the rate of S3 requests. */

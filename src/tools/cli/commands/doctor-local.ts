@@ -11,9 +11,11 @@ import { AppliedSettings } from '../../../cluster/layout/applied-settings.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
 import { present } from '../../../base/core/assert.ts';
 import { messageOf } from '../../../base/core/errors.ts';
+import { shellQuoted } from '../../../base/core/text.ts';
+import type { StoredDisk } from '../../../storage/disks/stored-disks.ts';
 import { dataDirectoryOf, runningNode } from '../../../storage/data-directory/data-directory.ts';
-import { attempt, failed, unknown, type Check } from '../../../cluster/doctor/check.ts';
-import { conflictWarning } from '../../../cluster/doctor/cluster-checks.ts';
+import { attempt, failed, unknown, warning, type Check } from '../../../cluster/doctor/check.ts';
+import { CONFLICT_REMEDY } from '../../../cluster/health/node-findings.ts';
 import { accountOf, type Account } from '../../../cluster/doctor/file-access.ts';
 import { SYSTEM_DIRECTORIES, type InstalledNode } from '../../../cluster/enrollment/installed-node.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
@@ -54,7 +56,8 @@ export function localNodes(
     try {
       return read();
     } catch (error) {
-      problems.push(failed('configuration', 'The node of this machine cannot start.', messageOf(error)));
+      const check = failed('configuration', 'The node of this machine cannot start.', messageOf(error));
+      problems.push({ ...check, code: 'config-invalid', severity: 'critical' });
       return fallback;
     }
   };
@@ -117,6 +120,7 @@ export function checkLocalNode({
   return attempt('node', async () => {
     const { MachineChecks } = await import('../../../cluster/doctor/machine-checks.ts');
     const { storedDisks } = await import('../../../storage/disks/stored-disks.ts');
+    const { checkKeys } = await import('../../../node/check-start.ts');
     const directory = dataDirectoryOf(settings.basePath, settings.node.id);
     const pid = (await runningNode(directory))?.pid;
     const user = await userOf(directory.path, pid, isService);
@@ -128,9 +132,10 @@ export function checkLocalNode({
     });
     const machine = new MachineChecks({ clock: systemClock, random: systemRandom, files: systemFiles });
     const checks = [
-      ...(await machine.run({ settings, disks, user, pid })),
+      ...(await machine.run({ settings, disks, user, pid, checkKeys: () => checkKeys(settings) })),
+      ...disks.flatMap((disk) => diskProblem(disk, settings.node.id, directory.segments)),
       ...unlisted,
-      ...conflicts.map(conflictWarning),
+      ...conflicts.map((conflict) => warning('configuration', conflict, CONFLICT_REMEDY)),
     ];
     if (pid !== undefined) return checks;
     const incomplete = [
@@ -143,6 +148,16 @@ export function checkLocalNode({
     ];
     return [await stoppedNode(ofFile), ...checks, ...incomplete];
   });
+}
+
+/** A node that answers reports the same as the finding `disk-failed`. */
+function diskProblem({ path, problem }: StoredDisk, node: number, segments: string): readonly Check[] {
+  if (problem === undefined) return [];
+  const detail = `The disk ${path} has a problem and was not measured: ${problem}`;
+  if (path === segments)
+    return [failed('disks', detail, 'Repair the disk, or follow docs/guide/recovery.md.')];
+  const remedy = `Mount or repair the disk, or replace it with \`predastore disk replace ${shellQuoted(path)} --node ${node}\` while the node runs.`;
+  return [failed('disks', detail, remedy)];
 }
 
 /** Why the node does not run, or nothing if it does. Unlike `checkLocalNode`, this probes no port or disk. */

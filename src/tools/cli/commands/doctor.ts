@@ -13,16 +13,16 @@ import {
   failed,
   ok,
   RESULTS,
+  unknown,
   worstFirst,
   type Check,
   type Result,
 } from '../../../cluster/doctor/check.ts';
-import { checkSynchronization } from '../../../cluster/doctor/clocks.ts';
-import { checkCluster, notChecked, type NodeReport } from '../../../cluster/doctor/cluster-checks.ts';
 import { checkPorts, isClosedShardPort } from '../../../cluster/doctor/ports.ts';
-import { checkFixedAddress } from '../../../cluster/doctor/production.ts';
+import { checkFixedAddress, checkSynchronization } from '../../../cluster/doctor/production.ts';
 import type { InstalledNode } from '../../../cluster/enrollment/installed-node.ts';
 import { FINDING_KINDS, type Finding } from '../../../cluster/health/findings.ts';
+import { isMachineCode } from '../../../cluster/health/machine-findings.ts';
 import { nodeList } from '../../../cluster/health/phrases.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
@@ -30,7 +30,7 @@ import type { DOCTOR } from '../declarations/doctor.ts';
 import type { Input } from '../input.ts';
 import { EXIT, report } from '../command.ts';
 import { clusterAccess, variable, type ClusterAccess } from './cluster-access.ts';
-import { ClusterWatcher, isNeedlessAdvice, type NodeState } from './cluster-state.ts';
+import { isNeedlessAdvice, type NodeState } from './cluster-state.ts';
 import { defaultNode } from './default-node.ts';
 import { checkLocalNode, checkRunning, localNodes, type LocalNode } from './doctor-local.ts';
 import { NodeCalls } from './node-calls.ts';
@@ -44,11 +44,16 @@ const RESULT_OF = {
   advice: 'warning',
   info: 'ok',
 } as const;
-/** The other warnings about a machine are advice, which a site may decide not to follow. */
-const URGENT_WARNINGS: readonly string[] = ['certificates', 'iam'];
 
 /** Without `node`, the check concerns the cluster or the machine of this command. */
-export type Row = { readonly node?: number } & Check & Partial<Pick<Finding, 'code' | 'severity'>>;
+export type Row = { readonly node?: number } & Check;
+
+interface NodeReport {
+  readonly node: NodeId;
+  /** The node ran the checks of its machine itself. */
+  readonly isSelfChecked: boolean;
+  readonly checks: readonly Check[];
+}
 
 interface Answers {
   readonly connection: Check;
@@ -59,16 +64,20 @@ export async function doctor(input: Input<typeof DOCTOR>): Promise<number> {
   const { flags } = input;
   const { access } = locate(input);
   let nodes: readonly NodeState[] = [];
-  const findings = attempt('cluster', async () => {
+  const findings: readonly Row[] = await attempt('cluster', async () => {
     if (access === undefined) return [];
     const facts = await statusFacts(access, CONNECT_TIMEOUT_MS);
     nodes = facts.nodes;
     return (facts.health.findings ?? []).flatMap(findingRows);
   });
-  const rows = worstFirst<Row>((await Promise.all([findings, machineRows(input)])).flat());
+  const ofMachines = await machineRows(input, nodes);
+  const current = findings.filter(({ code, node }) => !isCheckedAgain(code, node, ofMachines));
+  const rows = worstFirst([...current, ...ofMachines]);
   const result = rows[0]?.result ?? 'unknown';
   const urgent = rows.filter(
-    (row) => row.result !== 'ok' && !isNeedlessAdvice(nodes, severityOf(row), row.code),
+    (row) =>
+      row.result !== 'ok' &&
+      !isNeedlessAdvice(nodes, row.severity ?? (row.result === 'failed' ? 'critical' : 'advice'), row.code),
   );
   const lines = doctorLines(rows, flags.verbose === true || flags.all === true ? rows : urgent);
   report(flags, { result, counts: countsOf(rows), checks: rows }, lines);
@@ -88,28 +97,35 @@ function findingRows({ code, severity, nodes, message: detail, remedy }: Finding
   return nodes.length === 0 ? [row] : nodes.map((node) => ({ node, ...row }));
 }
 
-/** A check of a machine has no declared severity. */
-export function severityOf({ severity, check, result }: Row): Finding['severity'] {
-  if (severity !== undefined) return severity;
-  if (result === 'warning' && URGENT_WARNINGS.includes(check)) return 'warning';
-  return ({ failed: 'critical', warning: 'advice', unknown: 'advice', ok: 'info' } as const)[result];
+/** A node finds these periodically, so the results that it has just returned are more recent. */
+export function isCheckedAgain(
+  code: string | undefined,
+  node: number | undefined,
+  rows: readonly Row[],
+): boolean {
+  return isMachineCode(code) && rows.some((row) => row.node === node && row.check === 'files');
 }
 
 /** The results of the checks of the machines, worst first. */
-export async function machineRows(input: Input<typeof DOCTOR>): Promise<readonly Row[]> {
+export async function machineRows(
+  input: Input<typeof DOCTOR>,
+  nodes: readonly NodeState[],
+): Promise<readonly Row[]> {
   const { access, installed, problem } = locate(input);
   const { nodes: local, problems } = localNodes(access, installed, input.flags);
-  const { connection, reports } = access === undefined ? notAsked(problem) : await askCluster(access, local);
+  const { connection, reports } =
+    access === undefined ? notAsked(problem) : await askCluster(access, local, nodes);
   const selfChecked = reports.filter(({ isSelfChecked }) => isSelfChecked).map(({ node }) => node);
   const unchecked = local.filter(({ settings }) => !selfChecked.includes(settings.node.id));
   const direct = await Promise.all(
     unchecked.map(async (one) => ({ node: one.settings.node.id, checks: await checkLocalNode(one) })),
   );
+  const starting = nodes.filter(({ status, waiting }) => status === undefined && waiting !== undefined);
   const ofNodes = [...reports, ...direct]
     .sort((a, b) => a.node - b.node)
     .flatMap(({ node, checks }) => checks.map((check) => ({ node, ...check })))
     // A node opens its shard port only after its metadata, so no firewall is to blame.
-    .filter((row) => !reports.some(({ node, isWaiting }) => isWaiting && isClosedShardPort(row, node)));
+    .filter((row) => !starting.some(({ id }) => isClosedShardPort(row, id)));
   const general = await checkThisMachine(access?.config, local.length > 0, connection);
   const addresses = new Set(
     local.map(({ settings }) => settings.node.host).filter((host) => isIP(host) !== 0),
@@ -153,37 +169,54 @@ function notAsked(error: unknown): Answers {
   };
 }
 
-async function askCluster(access: ClusterAccess, local: readonly LocalNode[]): Promise<Answers> {
-  const isLocal = (id: NodeId): boolean => local.some(({ settings }) => settings.node.id === id);
+/** A node that does not check itself gets an `unknown` result, unless this command checks its machine. */
+async function askCluster(
+  access: ClusterAccess,
+  local: readonly LocalNode[],
+  nodes: readonly NodeState[],
+): Promise<Answers> {
   const config: Config | undefined = local[0]?.settings.config ?? access.config;
-  const uncheckedOf = (asked: readonly NodeId[]): NodeReport[] =>
-    (config?.nodes ?? [])
-      .filter(({ id }) => !asked.includes(id) && !isLocal(id))
-      .map(({ id }) => ({ node: id, isSelfChecked: false, checks: [notChecked()] }));
+  const ids = [...new Set([...nodes, ...(config?.nodes ?? [])].map(({ id }) => id))];
+  const unchecked = (node: NodeId, reason?: string): NodeReport => {
+    const isLocal = local.some(({ settings }) => settings.node.id === node);
+    return { node, isSelfChecked: false, checks: isLocal ? [] : [notChecked(reason)] };
+  };
   let calls: NodeCalls | undefined;
   try {
     const connected = (calls = await NodeCalls.connect(access, CONNECT_TIMEOUT_MS));
-    const { ids, membership } = await connected.members();
-    const reports = await checkCluster(
-      ids,
-      {
-        status: (node) => connected.report(node, 'AdminStatus'),
-        waiting: (node) => new ClusterWatcher(access).waitingReasonOf(node, membership),
-        doctor: (node, request) => connected.ask<ReplyOf<'AdminDoctor'>>(node, 'AdminDoctor', request),
-      },
-      { clock: systemClock, isLocal },
-    );
-    // Nodes that store no shards have no admin operations.
-    const others = uncheckedOf(ids);
-    return {
-      connection: ok('cluster', 'This command is connected to NATS.'),
-      reports: [...reports, ...others],
+    const ask = async (node: NodeId): Promise<NodeReport> => {
+      // Nodes that store no shards have no admin operations.
+      const { status } = nodes.find(({ id }) => id === node) ?? {};
+      if (status === undefined) return unchecked(node);
+      const answer = await connected.ask<ReplyOf<'AdminDoctor'>>(node, 'AdminDoctor', {});
+      if (answer.kind === 'silent') return unchecked(node, answer.reason);
+      const checks = [
+        ...answer.result.checks,
+        ...(status.ready === true ? [ok('node', 'The node is ready.')] : []),
+        ...(status.config_conflicts
+          ? []
+          : [ok('configuration', 'Its configuration file agrees with the cluster.')]),
+      ];
+      return { node, isSelfChecked: true, checks };
     };
+    const reports = await Promise.all(ids.map(ask));
+    return { connection: ok('cluster', 'This command is connected to NATS.'), reports };
   } catch (error) {
-    return { ...notAsked(error), reports: uncheckedOf([]) };
+    return { ...notAsked(error), reports: ids.map((id) => unchecked(id)) };
   } finally {
     await calls?.close();
   }
+}
+
+function notChecked(reason: string | undefined): Check {
+  const detail = 'Its machine and its connections to other nodes were not checked';
+  const there = 'Run `predastore doctor` on that machine';
+  if (reason === undefined) return unknown('node', `${detail}.`, `${there}.`);
+  return unknown(
+    'node',
+    `${detail} (${reason}).`,
+    `${there}. A node of an earlier release needs an upgrade first.`,
+  );
 }
 
 async function checkThisMachine(

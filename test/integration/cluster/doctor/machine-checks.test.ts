@@ -251,14 +251,14 @@ describe('fsync', () => {
     const clock = { monotonicMs: () => 0, after: (_, action) => systemClock.after(20, action) };
     const machine = new MachineChecks({ ...runtime, files, clock });
     const settings = { config, node, basePath: folder, encryptionKeyFile: config.file };
-    const subject = { settings, disks: [{ path: unmounted, problem: 'not mounted' }], user: self };
+    const disks = [{ path: unmounted, problem: 'not mounted' }];
+    const subject = { settings, disks, user: self, checkKeys: async () => undefined };
     for (let run = 0; run < 2; run += 1) {
       expect(
         (await machine.run(subject)).filter(({ check }) => check === 'fsync' || check === 'disks'),
       ).toMatchObject([
         { result: 'failed', detail: expect.stringContaining('does not complete a write') },
         { result: 'failed', remedy: expect.stringContaining('does not hold the metadata') },
-        { result: 'failed', detail: expect.stringContaining('not mounted') },
       ]);
     }
     expect(opens).toBe(1);

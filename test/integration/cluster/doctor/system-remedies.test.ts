@@ -8,7 +8,7 @@ import { dirname, join, resolve } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
 import { systemFiles } from '../../../../src/base/platform/files.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
-import { checkSynchronization } from '../../../../src/cluster/doctor/clocks.ts';
+import { checkSynchronization } from '../../../../src/cluster/doctor/production.ts';
 import { findingsOf } from '../../../../src/cluster/health/findings.ts';
 import { serviceFaultsOf } from '../../../../src/cluster/health/shard-state.ts';
 import { checkFsync } from '../../../../src/cluster/doctor/fsync-latency.ts';

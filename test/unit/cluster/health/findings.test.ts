@@ -7,6 +7,8 @@ import { DAY_MS, systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
 import { FINDING_KINDS } from '../../../../src/cluster/health/findings.ts';
+import { found } from '../../../../src/cluster/doctor/check.ts';
+import { UNUSABLE } from '../../../../src/cluster/layout/edited-file.ts';
 import { HealthMonitor } from '../../../../src/cluster/health/health-monitor.ts';
 import { REPLICA_BEHIND } from '../../../../src/cluster/health/phrases.ts';
 import { StatusCache } from '../../../../src/cluster/health/status-cache.ts';
@@ -53,6 +55,8 @@ const webhook = (days) => ({
   webhooks: [{ name: 'w', failure: '500', backlog: 1, dropped: 0, oldest_event: inDays(days) }],
 });
 
+const ofMachine = (code) => [code, first({ machine_findings: [found(code, 'What.', 'How.')] })];
+
 const CASES = Object.entries({
   critical: [
     ['node-down', first(null)],
@@ -66,6 +70,8 @@ const CASES = Object.entries({
     ['shared-nats-unavailable', first({ shared_nats_problem: 'the connection was lost' })],
     ['node-duplicated', first({ duplicated: true })],
     ['certificate-expired', first({ certificate_expires: inDays(-1) })],
+    ...['key-file-unusable', 'file-unusable', 'certificate-unusable'].map(ofMachine),
+    ['config-invalid', first({ config_conflicts: [UNUSABLE] })],
     ['objects-lost', first({ lost_objects: 1 })],
     ['objects-unavailable', first({ unavailable_objects: 1 })],
     ['too-few-nodes', first({ shards_unplaced: 1 })],
@@ -129,6 +135,7 @@ const CASES = Object.entries({
     ['disk-slow', first({ metadata_pace: { slow_disk: true, sync_ms: 90, peer_sync_ms: 1 } })],
     ['replica-slow', first({ metadata_replica_problem: 'it lags', metadata_pace: { replica_lag_ms: 9000 } })],
     ['no-native-core', first({ native_core_problem: 'it is missing' })],
+    ...['unsafe-file-system', 'nats-server-old'].map(ofMachine),
     ['mixed-versions', first({ version: '1.1.0' })],
     ['upgrade-unfinished', { all: { cluster_version_max: 2 } }],
     ['webhook-failing', webhook(0)],
@@ -270,13 +277,24 @@ test.each([
 
 test.each([
   ['files', 'failed', 2],
-  ['iam', 'warning', 1],
+  ['iam', 'warning', 1, 'warning'],
   ['redundancy', 'warning', 0],
   ['clock', 'unknown', 0],
-])('a check of %s that is %s on every machine is printed once', async (name, result, exitCode) => {
-  scriptedCluster({ machine: [{ check: name, result, detail: 'What.', remedy: 'How.' }] });
-  expect((await run(doctor)).text.match(/.*What\./g)).toEqual([expect.stringContaining('nodes 1, 2, 3')]);
-  expect((await run(check)).code).toBe(exitCode);
+])(
+  'a check of %s that is %s on every machine is printed once',
+  async (name, result, exitCode, severity = undefined) => {
+    scriptedCluster({ machine: [{ check: name, result, severity, detail: 'What.', remedy: 'How.' }] });
+    expect((await run(doctor)).text.match(/.*What\./g)).toEqual([expect.stringContaining('nodes 1, 2, 3')]);
+    expect((await run(check)).code).toBe(exitCode);
+  },
+);
+
+test('a fault of a machine is listed once, and not after it was corrected', async () => {
+  const [, fault] = ofMachine('key-file-unusable');
+  scriptedCluster({ ...fault, machine: fault.first.machine_findings });
+  expect((await run(doctor)).text.match(/What\./g)).toHaveLength(1);
+  scriptedCluster({ ...fault, machine: [{ check: 'files', result: 'ok', detail: 'Private.' }] });
+  expect([(await run(doctor)).code, (await run(check)).code]).toEqual([0, 0]);
 });
 
 test('a node whose S3 port cannot be reached degrades the cluster, but delays no restart', () => {
