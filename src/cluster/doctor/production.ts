@@ -7,6 +7,7 @@ import { promises } from 'node:fs';
 import { promisify } from 'node:util';
 import { bytesText } from '../../base/core/amounts.ts';
 import { found, ok, unknown, warning, type Check } from './check.ts';
+import { SYNCHRONIZE } from './clocks.ts';
 
 /** What the kernel leaves of 2 GB. */
 const MEMORY_BYTES_MIN = 1.7e9;
@@ -52,12 +53,11 @@ export async function checkFixedAddress(address: string, program = 'ip'): Promis
   return ok('address', `The address ${address} is static.`);
 }
 
-/** Covers what the finding `clock-wrong` cannot see: small errors, a single node, and a common error. */
+/** Covers what a comparison of clocks cannot see: a single node, and an error that all nodes share. */
 export async function checkSynchronization(program = 'timedatectl'): Promise<Check> {
   const answer = await outputOf(program, ['show', '--property=NTPSynchronized', '--value']);
-  const remedy = 'Synchronize the clocks with NTP, for example with `timedatectl set-ntp true` or chrony.';
   if (answer === 'yes') return ok('clock', 'The clock of this machine is synchronized with NTP.');
-  if (answer === 'no') return warning('clock', 'The clock of this machine is not synchronized.', remedy);
+  if (answer === 'no') return warning('clock', 'The clock of this machine is not synchronized.', SYNCHRONIZE);
   const detail = 'timedatectl did not say whether the clock of this machine is synchronized.';
   return unknown('clock', detail, 'Check the NTP client of this machine, or that of its host.');
 }

@@ -36,7 +36,15 @@ test(
       for (const name of ['files', 'certificates', 'configuration', 'redundancy'])
         expect(new Set(of(node, name).map(({ result }) => result))).toEqual(new Set(['ok']));
       // These results depend on the machine that runs the test.
-      for (const name of ['fsync', 'udp-buffers', 'descriptors', 'versions', 'file-system', 'memory'])
+      for (const name of [
+        'fsync',
+        'clock',
+        'udp-buffers',
+        'descriptors',
+        'versions',
+        'file-system',
+        'memory',
+      ])
         expect(of(node, name)).not.toEqual([]);
     }
   },

@@ -18,6 +18,7 @@ import {
   type Check,
   type Result,
 } from '../../../cluster/doctor/check.ts';
+import { checkOffset, measureOffset } from '../../../cluster/doctor/clocks.ts';
 import { checkPorts, isClosedShardPort } from '../../../cluster/doctor/ports.ts';
 import { checkFixedAddress, checkSynchronization } from '../../../cluster/doctor/production.ts';
 import type { InstalledNode } from '../../../cluster/enrollment/installed-node.ts';
@@ -184,6 +185,7 @@ async function askCluster(
   let calls: NodeCalls | undefined;
   try {
     const connected = (calls = await NodeCalls.connect(access, CONNECT_TIMEOUT_MS));
+    const clocks = await clockChecks(connected, nodes);
     const ask = async (node: NodeId): Promise<NodeReport> => {
       // Nodes that store no shards have no admin operations.
       const { status } = nodes.find(({ id }) => id === node) ?? {};
@@ -192,6 +194,7 @@ async function askCluster(
       if (answer.kind === 'silent') return unchecked(node, answer.reason);
       const checks = [
         ...answer.result.checks,
+        ...clocks.flatMap((clock) => (clock.node === node ? clock.check : [])),
         ...(status.ready === true ? [ok('node', 'The node is ready.')] : []),
         ...(status.config_conflicts
           ? []
@@ -206,6 +209,23 @@ async function askCluster(
   } finally {
     await calls?.close();
   }
+}
+
+async function clockChecks(
+  calls: NodeCalls,
+  nodes: readonly NodeState[],
+): Promise<readonly { readonly node: NodeId; readonly check: Check }[]> {
+  const running = nodes.length > 1 ? nodes.filter(({ status }) => status !== undefined) : [];
+  const offsets = await Promise.all(
+    running.map(({ id }) =>
+      measureOffset(async () => {
+        const answer = await calls.ask<ReplyOf<'AdminDoctor'>>(id, 'AdminDoctor', { clock_only: true });
+        return answer.kind === 'answer' ? answer.result.time_ms : undefined;
+      }, systemClock),
+    ),
+  );
+  const known = offsets.flatMap((offset) => offset ?? []);
+  return running.map(({ id }, at) => ({ node: id, check: checkOffset(offsets[at], known) }));
 }
 
 function notChecked(reason: string | undefined): Check {
