@@ -24,7 +24,10 @@ test('it names everything that is due and not locked', async () => {
   const findings = await previewDeletions({
     ...{ time: timeOf(), scheduler: unlimitedScheduler(), stopping: new AbortController().signal },
     config: { maintenance: { lifecycle: {} } },
-    objects: { listVersions: async () => ({ kind: 'page', page: { entries, truncated: false } }) },
+    objects: {
+      listVersions: async () => ({ kind: 'page', page: { entries, truncated: false } }),
+      replicationClaim: async () => () => false,
+    },
     metadata: {
       buckets: { list: async () => [bucket] },
       viewedBucket: () => bucket,
