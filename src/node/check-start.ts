@@ -2,6 +2,7 @@
 
 import { PredastoreError } from '../base/core/errors.ts';
 import { aliasOf } from '../base/platform/clock.ts';
+import { pathExists } from '../base/platform/if-exists.ts';
 import { silentLogger } from '../base/platform/log.ts';
 import { deriveSecret } from '../base/platform/master-key.ts';
 import { noMetrics } from '../base/platform/metrics.ts';
@@ -9,6 +10,7 @@ import type { Runtime } from '../base/platform/runtime.ts';
 import { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
 import type { NodeSettings } from '../contracts/config/node-settings.ts';
 import { watchCertificateFiles } from '../net/pki/served-certificate.ts';
+import { loadNodeKey } from '../net/transport/node-key.ts';
 import { dataDirectoryOf } from '../storage/data-directory/data-directory.ts';
 import { loadNodeKeys, zeroizeKeys } from '../storage/data-directory/node-keys.ts';
 import { requireKeyOfDisks } from '../storage/disks/stored-disks.ts';
@@ -29,11 +31,16 @@ export function fingerprintOf(clusterKey: Uint8Array): Buffer {
 }
 
 /** Rejects with `invalid-key-file` unless the files open the disks, and hold the cluster key `inUse`. */
-export async function checkKeys(settings: NodeSettings, inUse?: Buffer): Promise<void> {
+export async function checkKeys(
+  settings: NodeSettings,
+  stores?: readonly string[],
+  inUse?: Buffer,
+): Promise<void> {
   const directory = dataDirectoryOf(settings.basePath, settings.node.id);
+  if (pathExists(directory.nodeKeyFile)) await loadNodeKey(directory.nodeKeyFile);
   const keys = await loadNodeKeys(settings, directory);
   try {
-    await requireKeyOfDisks(directory, keys);
+    await requireKeyOfDisks(directory, keys, stores);
     if (inUse?.equals(fingerprintOf(keys.clusterKey)) === false)
       throw new PredastoreError('invalid-key-file', `${keys.clusterKeyFile} is not the cluster key in use`);
   } finally {

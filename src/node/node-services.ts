@@ -359,7 +359,7 @@ export class NodeServices {
       disks,
       iam,
       ...stored,
-      checkKeys: () => checkKeys(settings, clusterKey),
+      checkKeys: (stores: readonly string[]) => checkKeys(settings, stores, clusterKey),
     };
     return this.#parts.run('doctor', () => startDoctor(sources, this.#runtime));
   }

@@ -7,7 +7,7 @@ import type { Stats } from 'node:fs';
 import { access, constants, lstat, opendir, readFile, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { ifExists } from '../../base/platform/if-exists.ts';
-import { found, ok, warning, type Check } from './check.ts';
+import { failed, found, ok, warning, type Check } from './check.ts';
 import { PROBE_FILE_PREFIX } from './fsync-latency.ts';
 import { shellQuoted } from '../../base/core/text.ts';
 import { isSystemEntry } from '../../storage/data-directory/system-entries.ts';
@@ -48,13 +48,13 @@ export async function accountOf(user: number | string): Promise<Account | undefi
 
 export async function checkFile({ path, exposingBits, isKey }: NeededFile, user: Account): Promise<Check> {
   const code = isKey ? 'key-file-unusable' : 'file-unusable';
+  const closed = await closedParent(path, user);
+  if (closed !== undefined) return closed;
   const stats = await ifExists(stat(path));
   if (stats === undefined) {
     const remedy = 'Restore it from a backup or another node. A new key cannot read existing data.';
     return found(code, `${path} does not exist.`, isKey ? remedy : 'Restore it, or correct its path.');
   }
-  const closed = await closedParent(path, user);
-  if (closed !== undefined) return closed;
   const detail = `${path} has mode ${modeOf(stats)}`;
   if (!(await permits(path, user, READ))) {
     const remedy = `Run \`chown ${user.name} ${shellQuoted(path)} && chmod u+r ${shellQuoted(path)}\`.`;
@@ -68,25 +68,32 @@ export async function checkFile({ path, exposingBits, isKey }: NeededFile, user:
 
 /** Checks a directory that the node writes, and a sample of what is in it. */
 export async function checkDirectory(path: string, user: Account): Promise<Check> {
+  const closed = await closedParent(path, user);
+  if (closed !== undefined) return closed;
   const top = await ifExists(stat(path));
   const mount = 'Mount its disk, or start the node for the first time.';
   if (top === undefined) return found('file-unusable', `${path} does not exist.`, mount);
-  const closed = await closedParent(path, user);
-  if (closed !== undefined) return closed;
   // The root of a Kubernetes volume belongs to root, and the node writes to it through its group.
-  const rights = await Promise.all([READ, WRITE, SEARCH].map((bit) => permits(path, user, bit)));
-  const isShared = top.uid !== user.uid && rights.every(Boolean);
+  const isShared = top.uid !== user.uid && (await isUsable(path, top, user));
   let count = 0;
   for await (const [entry, stats] of sampleOf(path, top)) {
     count += 1;
     const problem = entry === path && isShared ? undefined : problemOf(stats, user);
     if (problem === undefined) continue;
     const remedy = `Run \`chown -R ${user.name} ${shellQuoted(path)} && chmod -R u+rwX ${shellQuoted(path)}\`.`;
-    return found('file-unusable', `${entry} ${problem}.`, remedy);
+    const detail = `${entry} ${problem}.`;
+    // What the user can use nevertheless, as root can, does not prevent a start.
+    return (await isUsable(entry, stats, user))
+      ? failed('files', detail, remedy)
+      : found('file-unusable', detail, remedy);
   }
   if ((top.mode & 0o002) !== 0)
     return warning('files', `Every user can write to ${path}.`, `Run \`chmod 700 ${shellQuoted(path)}\`.`);
   return ok('files', `User ${user.name} can use the ${count} entries of ${path} that were sampled.`);
+}
+
+function isUsable(path: string, stats: Stats, user: Account): Promise<boolean> {
+  return permits(path, user, READ | WRITE | (stats.isDirectory() ? SEARCH : 0));
 }
 
 function problemOf(stats: Stats, user: Account): string | undefined {
@@ -123,8 +130,12 @@ async function firstEntries(directory: string): Promise<readonly string[]> {
   return paths;
 }
 
+/** Goes down from the root, because nothing can be learned about what is below a closed directory. */
 async function closedParent(path: string, user: Account): Promise<Check | undefined> {
-  for (let parent = dirname(resolve(path)); parent !== '/'; parent = dirname(parent)) {
+  let parent = '/';
+  for (const name of dirname(resolve(path)).split('/')) {
+    parent = join(parent, name);
+    if ((await ifExists(stat(parent)))?.isDirectory() !== true) return undefined;
     if (await permits(parent, user, SEARCH)) continue;
     const remedy = `Run \`chmod o+x ${shellQuoted(parent)}\`, or give the directory to that user's group.`;
     return found('file-unusable', `User ${user.name} cannot enter ${parent}, which holds ${path}.`, remedy);
@@ -132,19 +143,19 @@ async function closedParent(path: string, user: Account): Promise<Check | undefi
   return undefined;
 }
 
-async function permits(path: string, user: Account, bit: number): Promise<boolean> {
+async function permits(path: string, user: Account, bits: number): Promise<boolean> {
   // Prefer the kernel's own check, which also applies access control lists.
   if (user.uid === process.getuid?.())
     return (
       (await ifExists(
-        access(path, bit).then(() => true),
+        access(path, bits).then(() => true),
         ['EACCES'],
       )) ?? false
     );
   const { uid, gid, mode } = await stat(path);
   if (user.uid === 0) return true;
   const shift = uid === user.uid ? 6 : user.gids.includes(gid) ? 3 : 0;
-  return ((mode >> shift) & bit) !== 0;
+  return ((mode >> shift) & bits) === bits;
 }
 
 function modeOf({ mode }: Stats): string {

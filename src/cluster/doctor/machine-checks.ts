@@ -11,11 +11,13 @@ import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import { dataDirectoryOf, type DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import { requireMetadataMounted } from '../../storage/data-directory/metadata-location.ts';
 import { clusterKeyFileOf } from '../../storage/data-directory/node-keys.ts';
+import { pathsWithoutProblem } from '../../storage/disks/stored-disks.ts';
 import { certificateFilesIn } from '../../net/pki/certificate-files.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
+import { pathExists } from '../../base/platform/if-exists.ts';
 import { nativeCoreState } from '../../base/platform/native-status.ts';
 import { checkCertificate } from './certificates.ts';
-import { attempt, failed, found, ok, unknown, type Check, type CheckName } from './check.ts';
+import { attempt, found, ok, unknown, type Check, type CheckName } from './check.ts';
 import { checkConfigFile } from './config-file.ts';
 import { checkDirectory, checkFile, type Account, type NeededFile } from './file-access.ts';
 import { checkFsync, hungDisk, type DiskRuntime } from './fsync-latency.ts';
@@ -34,8 +36,8 @@ export interface Subject {
   readonly user: Account;
   /** Undefined while the node is stopped. */
   readonly pid: number | undefined;
-  /** Rejects as a start would, if a key file holds another key than the node needs. */
-  readonly checkKeys: () => Promise<void>;
+  /** Rejects as a start would, if a key file holds another key than the node and its `stores` need. */
+  readonly checkKeys: (stores: readonly string[]) => Promise<void>;
 }
 
 export class MachineChecks {
@@ -59,7 +61,7 @@ export class MachineChecks {
         this.#onDisk('fsync', path, () => checkFsync(path, this.#runtime)),
       ),
     ]);
-    return [...groups.flat(), ...metadataProblem(directoryOf(subject))];
+    return groups.flat();
   }
 
   /** Checks the few files that a start reads first. */
@@ -67,7 +69,7 @@ export class MachineChecks {
     const [{ settings, user }, directory] = [subject, directoryOf(subject)];
     const file = checkConfigFile(settings.config.file);
     const groups = await Promise.all([
-      ...neededFiles(settings, directory, file.furtherFiles).map((needed) =>
+      ...neededFiles(subject, directory, file.furtherFiles).map((needed) =>
         this.#onDisk('files', needed.path, () => checkFile(needed, user)),
       ),
       this.#checkCertificate(settings, directory),
@@ -82,7 +84,7 @@ export class MachineChecks {
       this.#onDisk('files', path, () => checkDirectory(path, subject.user)),
       this.#onDisk('file-system', path, () => checkFileSystem(path)),
     ]);
-    return (await Promise.all(groups)).flat();
+    return [...(await Promise.all(groups)).flat(), ...metadataProblem(directoryOf(subject))];
   }
 
   async #checkCertificate(
@@ -113,12 +115,14 @@ export class MachineChecks {
 }
 
 function neededFiles(
-  settings: NodeSettings,
+  { settings, pid }: Subject,
   directory: DataDirectory,
   furtherFiles: readonly string[],
 ): readonly NeededFile[] {
   const { config, encryptionKeyFile, previousEncryptionKeyFile, tls } = settings;
   const keys = new Set([encryptionKeyFile, clusterKeyFileOf(settings, directory), previousEncryptionKeyFile]);
+  // Another process may look before the first start has created the node key.
+  if (pid === process.pid || pathExists(directory.nodeKeyFile)) keys.add(directory.nodeKeyFile);
   // The key of `[iam]` is shared with a group of services.
   const keyFile = (path: string): NeededFile => ({
     path,
@@ -133,13 +137,13 @@ function neededFiles(
   ];
 }
 
-async function checkKeyContent({ checkKeys }: Subject): Promise<Check> {
+async function checkKeyContent({ checkKeys, disks }: Subject): Promise<Check> {
   try {
-    await checkKeys();
+    await checkKeys(pathsWithoutProblem(disks));
     return ok('files', 'The key files hold the keys that the node needs.');
   } catch (error) {
     if (errorCodeOf(error) !== 'invalid-key-file') throw error;
-    const detail = `A key file holds another key than the node needs: ${messageOf(error)}`;
+    const detail = `A start would refuse the keys: ${messageOf(error)}`;
     return found(
       'key-file-unusable',
       detail.replace(/\.?$/, '.'),
@@ -155,8 +159,7 @@ function directoryOf({ settings }: Subject): DataDirectory {
 function usablePaths(subject: Subject): readonly string[] {
   const directory = directoryOf(subject);
   const metadata = metadataProblem(directory).length === 0 ? [directory.metadata] : [];
-  const disks = subject.disks.flatMap(({ path, problem }) => (problem === undefined ? path : []));
-  return [...new Set([directory.path, ...metadata, ...disks])];
+  return [...new Set([directory.path, ...metadata, ...pathsWithoutProblem(subject.disks)])];
 }
 
 /** Of the disk of --metadata-path, if the node has one. */
@@ -165,6 +168,7 @@ function metadataProblem({ path, metadata }: DataDirectory): readonly Check[] {
     if (metadata !== path) requireMetadataMounted(path);
     return [];
   } catch (error) {
-    return [failed('disks', `The metadata disk ${metadata} cannot be used.`, messageOf(error))];
+    const detail = `The metadata disk ${metadata} cannot be used.`;
+    return [{ ...found('file-unusable', detail, messageOf(error)), check: 'disks' }];
   }
 }

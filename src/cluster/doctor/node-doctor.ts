@@ -96,12 +96,19 @@ async function checkNode(sources: DoctorSources, machine: MachineChecks, nowMs: 
   );
   const { dayMs } = calendarOf(config.maintenance.lifecycle);
   const uploads = await attempt('uploads', () => checkOldUploads(sources.metadata, nowMs, dayMs));
-  const { parityShards } = config.erasure;
-  const production = [checkMemory(memoryLimitBytes())];
-  if (parityShards > 0)
-    production.push(ok('redundancy', `New objects get ${counted(parityShards, 'parity shard')}.`));
+  const production = [checkMemory(memoryLimitBytes()), ...checkParity(sources)];
   const all = [...checks, ...production, ...records, ...checkEventTargets(sources), ...policies, ...versions];
   return worstFirst([...all, ...uploads]).slice(0, CHECKS_MAX);
+}
+
+/** For several nodes, the lack of parity is the finding `parity-not-set`. */
+function checkParity({ settings, members }: DoctorSources): readonly Check[] {
+  const { parityShards } = settings.config.erasure;
+  if (parityShards > 0)
+    return [ok('redundancy', `New objects get ${counted(parityShards, 'parity shard')}.`)];
+  if (members.list().length > 1) return [];
+  const remedy = 'Add disks or machines, and set an erasure code with parity. See docs/guide/deploy.md.';
+  return [warning('redundancy', 'New objects get no parity, so they are lost with their disk.', remedy)];
 }
 
 /** `predastore init` sets the value. Other clusters accept what release 0.3.0 did until they set one. */

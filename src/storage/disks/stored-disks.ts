@@ -45,6 +45,12 @@ async function find(entry: DiskEntry, directory: DataDirectory): Promise<StoredD
   }
 }
 
+export function pathsWithoutProblem(
+  disks: readonly { readonly path: string; readonly problem?: string | undefined }[],
+): readonly string[] {
+  return disks.flatMap(({ path, problem }) => (problem === undefined ? path : []));
+}
+
 /** One line that names a disk that a command had to leave out. */
 export function skippedText({ id, path, problem = '' }: StoredDisk): string {
   return `disk ${id} (${path}) was left out: ${problem}`;
@@ -69,13 +75,17 @@ export async function wasDeleted(directory: DataDirectory, path: string): Promis
   return entry?.isSeparate === false && !(await systemFiles.readdir(directory.path)).includes('segments');
 }
 
-/** Throws `invalid-key-file` if there are disks and the keys open none of them. */
+/**
+ * Throws `invalid-key-file` if there are disks and the keys open none of them. A running node passes the
+ * `stores` that it knows to answer, because each look at a disk that hangs would occupy another thread.
+ */
 export async function requireKeyOfDisks(
   directory: DataDirectory,
   keys: { readonly masterKey: Uint8Array; readonly previousMasterKey: Uint8Array | undefined },
+  stores?: readonly string[],
 ): Promise<void> {
-  const present = (await storedDisks(directory)).filter(({ problem }) => problem === undefined);
-  for (const [at, { path }] of present.entries()) {
+  const present = stores ?? pathsWithoutProblem(await storedDisks(directory));
+  for (const [at, path] of present.entries()) {
     try {
       await requireMatchingMasterKey({ ...keys, files: systemFiles, directory: path });
       return;

@@ -132,7 +132,7 @@ export function checkLocalNode({
     });
     const machine = new MachineChecks({ clock: systemClock, random: systemRandom, files: systemFiles });
     const checks = [
-      ...(await machine.run({ settings, disks, user, pid, checkKeys: () => checkKeys(settings) })),
+      ...(await machine.run({ settings, disks, user, pid, checkKeys: checkKeys.bind(undefined, settings) })),
       ...disks.flatMap((disk) => diskProblem(disk, settings.node.id, directory.segments)),
       ...unlisted,
       ...conflicts.map((conflict) => warning('configuration', conflict, CONFLICT_REMEDY)),

@@ -154,12 +154,50 @@ describe('files', () => {
       const path = await put('view/deep/data.lmdb', '');
       expect(await checkDirectory(folder, self)).toMatchObject({ result: 'ok' });
       await chown(path, other.uid, other.uid);
-      expect(await checkDirectory(folder, self)).toMatchObject({
-        result: 'failed',
-        detail: expect.stringContaining(path),
-      });
+      const check = await checkDirectory(folder, self);
+      expect(check).toMatchObject({ result: 'failed', detail: expect.stringContaining(path) });
+      // Root can use the file, so the node would start.
+      expect(check.code).toBeUndefined();
     },
   );
+
+  (self.uid === 0 ? test : test.skip)(
+    'a node that cannot enter a parent directory has a finding',
+    async () => {
+      const path = await put('closed/inner/key', 'secret');
+      await chmod(join(folder, 'closed'), 0o700);
+      const module = new URL('../../../../src/cluster/doctor/file-access.ts', import.meta.url).href;
+      const program = `
+      const { checkFile, checkDirectory } = await import(${JSON.stringify(module.replace('/src/', '/dist/src/').replace(/ts$/, 'js'))});
+      const [user, key, directory] = JSON.parse(process.argv[1]);
+      process.setuid(user.uid);
+      console.log(JSON.stringify([await checkFile(key, user), await checkDirectory(directory, user)]));`;
+      const input = JSON.stringify([other, key(path), dirname(path)]);
+      const { stdout } = spawnSync(process.execPath, ['--input-type=module', '-e', program, input]);
+      const closed = { code: 'file-unusable', detail: expect.stringContaining(`enter ${folder}/closed,`) };
+      expect(JSON.parse(String(stdout))).toMatchObject([closed, closed]);
+    },
+  );
+
+  test('a running node checks its node key, and compares its keys only with disks that answer', async () => {
+    const node = { id: 1, host: HOST, storage: {} };
+    const config = { file: await put('c.toml', ''), nodes: [node], s3: {} };
+    const settings = { config, node, basePath: folder, encryptionKeyFile: config.file };
+    const disks = [{ path: '/good' }, { path: '/hung', problem: 'it does not answer' }];
+    const compared = [];
+    const checkKeys = async (stores) => void compared.push(stores);
+    const subject = { settings, disks, user: self, pid: process.pid, checkKeys };
+    const problems = async () =>
+      (await new MachineChecks(runtime).files(subject))
+        .filter(({ code }) => code === 'key-file-unusable')
+        .map(({ detail }) => detail);
+    expect(await problems()).toEqual([expect.stringContaining('node.key does not exist')]);
+    const path = await put('node-1/node.key', '', 0o644);
+    expect(await problems()).toEqual([expect.stringContaining('node.key has mode 0644')]);
+    await chmod(path, 0o600);
+    expect(await problems()).toEqual([]);
+    expect(compared).toEqual([['/good']]);
+  });
 
   (self.uid === 0 ? test : test.skip)('a mount point of root is usable if its group may write', async () => {
     const path = dirname(await put('volume/label.json', ''));
@@ -257,8 +295,8 @@ describe('fsync', () => {
       expect(
         (await machine.run(subject)).filter(({ check }) => check === 'fsync' || check === 'disks'),
       ).toMatchObject([
+        { code: 'file-unusable', remedy: expect.stringContaining('does not hold the metadata') },
         { result: 'failed', detail: expect.stringContaining('does not complete a write') },
-        { result: 'failed', remedy: expect.stringContaining('does not hold the metadata') },
       ]);
     }
     expect(opens).toBe(1);
