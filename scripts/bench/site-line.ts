@@ -38,7 +38,8 @@ async function receive(): Promise<void> {
   const files = await ensureCertificates({ directory: folder, hosts: [ip], authority, clock, random });
   const certificate = { cert: await readFile(files.certFile), key: await readFile(files.keyFile) };
   const handler: RequestListener = (message, response) => {
-    message.resume().once('end', () => response.end());
+    // Replication does not accept the reply to a PUT without an ETag.
+    message.resume().once('end', () => response.setHeader('etag', '"0"').end());
   };
   createTlsServer({ ...certificate, ...PATIENCE }, handler).listen(Number(port), ip);
   const plain = createServer(PATIENCE, handler);

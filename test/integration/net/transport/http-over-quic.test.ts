@@ -53,6 +53,8 @@ async function digestOfBody(message, response) {
   const hash = createHash('sha256');
   for await (const piece of message) hash.update(piece);
   const wanted = Number(message.url.slice(1));
+  // Replication takes a reply without a sign of an S3 store for that of a proxy.
+  response.setHeader('x-amz-request-id', '1');
   response.end(wanted > 0 ? Buffer.alloc(wanted, 1) : hash.digest('hex'));
 }
 
@@ -219,7 +221,7 @@ async function httpsSite(handler, clock) {
   const config = { name: 'there', endpoint: `https://127.0.0.1:${port}`, caFile, ...keys };
   const site = new RemoteSite(config, clock, silentLogger);
   open.push(stop, () => site.close());
-  return { site, port, stop, ask: () => site.bucket('b').send({ method: 'GET', key: 'k' }) };
+  return { site, port, stop, ask: () => site.bucket('b').send({ method: 'DELETE', key: 'k' }) };
 }
 
 withCore(
