@@ -26,7 +26,7 @@ import type { ReviseOutcome, ReviseRequest } from '../../objects/object-store.ts
 import { markerCause } from '../../objects/removal.ts';
 import { replicationRules } from '../../objects/replication-rules.ts';
 import { ownerHeadersOf, digestsOf, headersOf, replicaHeadersOf, versionHeadersOf } from './copy-headers.ts';
-import { cameFrom, NOT_VERSIONED } from './destination.ts';
+import { cameFrom, NO_BUCKET, NOT_VERSIONED } from './destination.ts';
 import {
   hasCopy,
   isNullVersionThere,
@@ -109,6 +109,9 @@ async function withhold(
   const { bucket, key, record, destination } = version;
   if (markerCause(bucket, key, record) !== 'client') return skip(parts, version, POSSIBLE_EXPIRY);
   if (destination.refusal !== undefined) return fail(parts, version, destination.refusal);
+  // If the bucket has just been created, its verification must still be able to send the versions in order.
+  if (destination.store === 'other' && version.wasBucketMissing === true)
+    return fail(parts, version, NO_BUCKET);
   if (mayBeOrigin) return skip(parts, version, UNKNOWN_ORIGIN);
   const overtaken = await isOvertaken(parts, version);
   if (overtaken !== false)

@@ -19,6 +19,7 @@ import { ASK_VERSIONING } from './store-reply.ts';
 const AGE_MAX_MS = { cached: 60_000, recent: 1_000, new: 0 };
 const CACHED_BUCKETS_MAX = 10_000;
 
+export const NO_BUCKET: SiteRefusal = { kind: 'refused', status: 404, reason: 'NoSuchBucket' };
 export const NOT_VERSIONED: SiteRefusal = { kind: 'refused', status: 409, reason: 'DestinationNotVersioned' };
 
 export interface Destination {
@@ -35,6 +36,8 @@ export interface Destination {
   readonly epoch?: string;
   /** Why `createdMs` is absent, unless the store has refused to tell. */
   readonly failure?: string;
+  /** Another store says that the bucket has never had versioning. It may return version ids all the same. */
+  readonly isUnversioned?: boolean;
   /** Why nothing may be sent to the bucket. */
   readonly refusal?: SiteRefusal;
 }
@@ -107,12 +110,14 @@ export class Destinations {
     if (answer.kind === 'refused' && answer.reason === 'NoSuchBucket')
       return { store: 'other', refusal: answer };
     this.#listing ??= this.#listBuckets().finally(() => (this.#listing = undefined));
+    const isUnversioned = answer.kind === 'done' && !answer.text.includes('<Status>');
+    const destination = { store: 'other', ...(isUnversioned && { isUnversioned }) } as const;
     try {
       const createdMs = (await this.#listing).get(name);
-      return createdMs === undefined ? { store: 'other' } : { store: 'other', createdMs };
+      return createdMs === undefined ? destination : { ...destination, createdMs };
     } catch (error) {
       // Versions are still sent, because a proxy may never pass this request on.
-      return { store: 'other', failure: messageOf(error) };
+      return { ...destination, failure: messageOf(error) };
     }
   }
 

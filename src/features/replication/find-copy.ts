@@ -36,7 +36,7 @@ async function isLost(
   copyId: string,
 ): Promise<boolean> {
   const { destination, remote, key, record } = version;
-  if (copyId === '') {
+  if (copyId === '' || destination.isUnversioned === true) {
     const isNewest = record.deleteMarker !== true && !hasNewerCopy(version);
     return isNewest && isEmpty(await remote.send({ method: 'HEAD', key }));
   }

@@ -47,7 +47,7 @@ export interface SiteReplicatorParts extends CopyParts, Pick<Runtime, 'logger' |
 type Version = Pick<ListedVersion, 'key' | 'record'>;
 type Copy = Omit<VersionToCopy, 'isCurrent' | 'isKeyDeleted' | 'newerCopies'>;
 /** `deferred`: the retry schedule has the version. `unreachable`: the connection failed. */
-type Outcome = 'done' | 'deferred' | 'unreachable';
+type Outcome = 'done' | 'no-bucket' | 'deferred' | 'unreachable';
 
 export class SiteReplicator {
   #hasEarlyRetry = false;
@@ -208,12 +208,15 @@ export class SiteReplicator {
   async #copyKey(sizeClass: SizeClass, entry: QueuedKey): Promise<boolean> {
     /** The destinations that still lack an older version of the key. */
     const incomplete = new Set<string>();
+    const missing = new Set<string>();
     for (const version of await this.#versionsToCopy(entry)) {
       await this.#parts.bandwidth.begin(this.#signal);
       if (this.#signal.aborted) break;
       if (incomplete.has(version.to) && !(await this.#acceptsAnyOrder(version))) continue;
-      const outcome = await this.#copyIfDue(sizeClass, entry, version);
+      const wasBucketMissing = missing.has(version.to);
+      const outcome = await this.#copyIfDue(sizeClass, entry, { ...version, wasBucketMissing });
       if (outcome === 'deferred') incomplete.add(version.to);
+      else if (outcome === 'no-bucket') missing.add(version.to);
       else if (outcome !== 'done') return outcome === 'moved';
     }
     return true;
@@ -267,11 +270,9 @@ export class SiteReplicator {
     const source = new SourceMonitor(this.#parts.objects);
     this.#retries.begin(version);
     try {
-      this.#record(
-        version,
-        await copyVersion({ ...this.#parts, objects: source.objects }, version, this.#signal),
-      );
-      return 'done';
+      const ending = await copyVersion({ ...this.#parts, objects: source.objects }, version, this.#signal);
+      this.#record(version, ending);
+      return ending.kind === 'failed' && ending.reason === 'NoSuchBucket' ? 'no-bucket' : 'done';
     } catch (error) {
       if (this.#signal.aborted) return 'deferred';
       const failure = source.classify(error);

@@ -45,6 +45,8 @@ export interface VersionToCopy extends ObjectLocator {
   readonly isRefill?: boolean;
   /** The destination was recovered, so it may have lost the originals of the replicas that are here. */
   readonly isRecovered?: boolean;
+  /** The bucket was missing for an older version of the key a moment ago. */
+  readonly wasBucketMissing?: boolean;
   /** The rule that replicates the version to this destination. */
   readonly rule: ReplicationRule;
   /** Name of the destination bucket. */
