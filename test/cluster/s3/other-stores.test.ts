@@ -198,8 +198,12 @@ withStores(
       await client.send(new DeleteObjectCommand({ Bucket, Key, VersionId }));
     await client.send(new DeleteBucketCommand({ Bucket }));
     expect(await waitingKeys()).toBe(1);
+    await until(async () => (await status('again')) === 'FAILED', 30_000);
+    // As the manual says: until it has versioning, the bucket would keep only the newest versions.
+    await edge.predastore('replication', 'pause');
     await client.send(new CreateBucketCommand({ Bucket }));
     await client.send(new PutBucketVersioningCommand({ Bucket, VersioningConfiguration }));
+    await edge.predastore('replication', 'resume');
     await until(async () => (await edge.ask(1, 'AdminReplication')).waiting_keys === 0, 60_000);
     expect([before.length, await etags()]).toEqual([3, before]);
   },

@@ -148,6 +148,21 @@ describe('with a replicating node', () => {
     }
   });
 
+  test('a bucket that appears between two versions of a key gets both, in their order', async () => {
+    let exists = false;
+    bench.onRequest = (bucket, { method }) => {
+      if (exists || bucket !== 'good' || method !== 'PUT') return undefined;
+      exists = true;
+      return { status: 404, reason: 'NoSuchBucket' };
+    };
+    for (const key of ['key', 'key']) await bench.put('good', key);
+    await bench.start();
+    await bench.clock.advance(2_000);
+    await bench.retry({ bucket: 'good' });
+    await bench.clock.advance(5_000);
+    expect(bench.received).toEqual(['good/key', 'good/key']);
+  });
+
   test('failed versions outlive the node, are listed in pages with their reason, and are retried by bucket', async () => {
     bench.onRequest = () => ({ status: 404, reason: 'NoSuchBucket' });
     for (const key of range(60)) await bench.put('bad', `k${key % 20}`);
