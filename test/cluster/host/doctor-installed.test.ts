@@ -89,7 +89,7 @@ test(
       stdout: expect.stringContaining(`CRITICAL - Node 1: ${key} does not exist`),
     });
     await writeFile(key, randomBytes(32), { mode: 0o600 });
-    await reported(/^Degraded[^]*holds another key.*\[key-file-unusable]/);
+    await reported(/^Degraded[^]*different master key.*\[key-file-unusable]/);
     await writeFile(key, original);
     await reported(/^Healthy/);
     await machine.stop();
