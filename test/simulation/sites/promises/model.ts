@@ -142,7 +142,7 @@ export class Model {
     if (known !== undefined) return known;
     if (cause === 'expiry' || cause === 'discard') return this.add(own, { key, origin: site, maker: cause });
     const foreign = [...this.#versions].find(([identity]) => identity.endsWith(` ${key} ${id}`));
-    if (foreign === undefined) throw new Error(`nobody has made the marker ${id} of ${key} at ${site.name}`);
+    if (foreign === undefined) throw new Error(`no site has made the marker ${id} of ${key} at ${site.name}`);
     return foreign[1];
   }
 
