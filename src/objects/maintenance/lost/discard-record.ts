@@ -8,7 +8,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
-import { composeVersionId } from '../../../base/core/ids.ts';
+import { composeEarlierVersionId, composeVersionId } from '../../../base/core/ids.ts';
 import type { BlobHolder } from '../../../metadata/ledger/blob-holders.ts';
 import type { CommitOutcome, ViewCondition } from '../../../metadata/records/commits.ts';
 import { REVISED } from '../../../metadata/records/event-note.ts';
@@ -20,6 +20,7 @@ import { isLive } from '../../read/find-record.ts';
 
 const CONFLICT = { kind: 'conflict' } as const;
 const REQUEST_ID_BYTES = 8;
+const NO_RANDOM_BYTES = new Uint8Array(0);
 
 export interface DiscardParts {
   readonly metadata: MetadataPlane;
@@ -104,11 +105,14 @@ function markerAfter(
   },
 ): ObjectRecord {
   const { older, lost, bucket } = key;
-  const timeMs = older.versionId === undefined ? Date.parse(older.modified) - 1 : 0;
+  // An object from before versioning must still get the id under which other sites have it, which is the id
+  // that it has below the lost version (commit/null-version-id.ts).
+  const olderId =
+    older.versionId ?? composeEarlierVersionId(Date.parse(older.modified), NO_RANDOM_BYTES, lost.versionId);
   return {
     v: 1,
     // Without random bytes, the id is below that of a version with the same stamp, and shows the cause.
-    versionId: composeVersionId(timeMs, new Uint8Array(0), older.versionId),
+    versionId: composeVersionId(0, NO_RANDOM_BYTES, olderId),
     deleteMarker: true,
     size: 0,
     etag: '',

@@ -12,7 +12,10 @@ import { replaceHttp } from './wire.ts';
 const count = Number(process.env['SITE_HISTORIES'] ?? 40);
 const first = Number(process.env['SITE_FIRST_SEED'] ?? 0);
 const only = process.env['FAULTS_SEED'];
-const seeds = only === undefined ? Array.from({ length: count }, (_, index) => first + index) : [only];
+/** In 10377, a discard after a restore meets an object from before versioning. */
+const RARE_SEEDS = [10377];
+const drawn = Array.from({ length: count }, (_, index) => first + index);
+const seeds = only === undefined ? [...drawn, ...RARE_SEEDS] : [only];
 
 // The bench reads files at its first refusal, which would take a varying amount of simulated time.
 beforeAll(() => new ServiceBench().refusal('HeadBucket', { Bucket: 'absent' }));
