@@ -80,7 +80,7 @@ export async function startMinio({ drives = 1, variables = {} } = {}): Promise<O
     stdio: 'ignore',
   });
   const endpoint = `http://${host}:${port}`;
-  await until(async () => (await fetch(`${endpoint}/minio/health/ready`)).ok);
+  await until(async () => (await fetch(`${endpoint}/minio/health/cluster`)).ok);
   return opened(endpoint, keys, child, directory);
 }
 
