@@ -49,7 +49,7 @@ export class ReplicationBench {
     hold: async (position) => Boolean((this.#position = position)),
   };
   controls = new Controls(this.values, this.clock, this.#lease, {
-    members: { isFinalized: false },
+    members: { isFinalized: false, clusterVersion: 5 },
     records: () => ({ read: async () => undefined, change: async () => undefined }),
   });
   /** Replace it to reconfigure the site. */

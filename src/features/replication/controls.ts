@@ -6,6 +6,7 @@
 import { present } from '../../base/core/assert.ts';
 import type { Expectation, Versioned } from '../../metadata/records/commits.ts';
 import { leaseStore, type KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
+import { VERSION_5 } from '../../contracts/cluster-version.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { count, fields, firstVersion, flag, list, parsed, text } from '../../contracts/stored-fields.ts';
@@ -91,6 +92,11 @@ export class Controls {
     this.#metadata = metadata;
   }
 
+  /** Whether the progress and the identities of destinations may be stored. */
+  get mayStoreProgress(): boolean {
+    return this.#metadata.members.clusterVersion >= VERSION_5;
+  }
+
   async read(): Promise<ControlState> {
     const scopes = await this.#get(SCOPES_KEY);
     const verify = await this.#get(VERIFY_KEY);
@@ -140,9 +146,9 @@ export class Controls {
     return { verifications: verifications.filter(({ request }) => request > done), progress };
   }
 
-  /** With too many sites behind, the requests stay unfinished for all. */
+  /** With too many sites behind, or before cluster version 5, the requests stay unfinished for all. */
   async noteProgress(progress: Progress): Promise<void> {
-    if (progress.behind.length > SITES_BEHIND_MAX) return;
+    if (progress.behind.length > SITES_BEHIND_MAX || !this.mayStoreProgress) return;
     const value = Buffer.from(JSON.stringify({ v: 1, ...progress }));
     await this.#change(PROGRESS_KEY, (kept) =>
       isSet(kept) && value.equals(kept.record) ? undefined : value,

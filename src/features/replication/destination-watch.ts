@@ -23,7 +23,7 @@ const ADDRESS_PREFIX = 'replication-address.';
 
 export interface DestinationWatchParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly values: Pick<KvBucket, 'read' | 'write'>;
-  readonly controls: Pick<Controls, 'verify'>;
+  readonly controls: Pick<Controls, 'verify' | 'mayStoreProgress'>;
   readonly sites: Pick<ReplicationSites, 'route'>;
 }
 
@@ -45,6 +45,7 @@ export class DestinationWatch {
     this.#parts = parts;
     this.#known = new KnownDestinations({
       values: parts.values,
+      mayStore: () => parts.controls.mayStoreProgress,
       places: () =>
         (this.#places ??= this.#sites.flatMap(({ config: site }) =>
           [...this.#targetsAt(site.name)].map((target) => ({ ...target, site })),

@@ -107,7 +107,7 @@ export class Destinations {
 
   async #otherStore(name: string, answer: SiteAnswer): Promise<Destination> {
     // A key may write to a bucket whose versioning it may not read.
-    if (answer.kind === 'refused' && answer.reason === 'NoSuchBucket')
+    if (answer.kind === 'refused' && answer.reason === NO_BUCKET.reason)
       return { store: 'other', refusal: answer };
     this.#listing ??= this.#listBuckets().finally(() => (this.#listing = undefined));
     const isUnversioned = answer.kind === 'done' && !answer.text.includes('<Status>');

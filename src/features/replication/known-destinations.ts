@@ -10,7 +10,7 @@ import { Limiter } from '../../base/platform/limiter.ts';
 import type { SiteConfig } from '../../contracts/config/config.ts';
 import { fields, firstVersion, mapOf, parsed, text } from '../../contracts/stored-fields.ts';
 import type { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
-import type { Destination, Target } from './destination.ts';
+import { NO_BUCKET, type Destination, type Target } from './destination.ts';
 
 const KEY_PREFIX = 'replication-destinations.';
 const HASH_LENGTH = 8;
@@ -34,6 +34,8 @@ type OnChange = (change: 'replaced' | 'recovered') => Promise<void>;
 
 export interface KnownDestinationsParts {
   readonly values: Pick<KvBucket, 'read' | 'write'>;
+  /** While this is false, only this leader remembers the identities. */
+  readonly mayStore: () => boolean;
   /** Those that enabled rules name. The array stays the same while they do not change. */
   readonly places: () => readonly Place[];
 }
@@ -41,6 +43,8 @@ export interface KnownDestinationsParts {
 export class KnownDestinations {
   readonly #parts: KnownDestinationsParts;
   readonly #names = new WeakMap<object, ReadonlySet<string>>();
+  /** The values that could not be stored yet, by key. */
+  readonly #unstored = new Map<string, Seen>();
   readonly #changes = new Limiter(1, Infinity);
 
   constructor(parts: KnownDestinationsParts) {
@@ -66,18 +70,23 @@ export class KnownDestinations {
       const { seen, sequence } = await this.#read(place);
       const known = seen[name];
       const next = isNews(known, identity) ? this.#withRoom({ ...seen, [name]: identity }) : undefined;
-      if (next === undefined) return;
-      if (known !== undefined && !identity.startsWith(known))
+      if (next !== undefined && known !== undefined && !identity.startsWith(known))
         await onChange(identity.startsWith(known.slice(0, HASH_LENGTH)) ? 'recovered' : 'replaced');
-      const value = Buffer.from(JSON.stringify({ v: 1, seen: next }));
-      const outcome = await this.#parts.values.write({
-        key: keyOf(place),
-        value,
-        expectedSequence: sequence,
-      });
-      if (outcome.kind === 'conflict')
-        throw new PredastoreError('metadata-unavailable', 'another node has begun to replicate');
+      const key = keyOf(place);
+      if (next !== undefined || this.#unstored.has(key)) await this.#write(key, next ?? seen, sequence);
     });
+  }
+
+  async #write(key: string, seen: Seen, expectedSequence: number): Promise<void> {
+    if (!this.#parts.mayStore()) {
+      this.#unstored.set(key, seen);
+      return;
+    }
+    const value = Buffer.from(JSON.stringify({ v: 1, seen }));
+    const outcome = await this.#parts.values.write({ key, value, expectedSequence });
+    if (outcome.kind === 'conflict')
+      throw new PredastoreError('metadata-unavailable', 'another node has begun to replicate');
+    this.#unstored.delete(key);
   }
 
   /** An entry that no rule names stays while there is room, because its rule may return. */
@@ -91,8 +100,10 @@ export class KnownDestinations {
   }
 
   async #read(place: Place): Promise<{ readonly seen: Seen; readonly sequence: number }> {
-    const stored = await this.#parts.values.read(keyOf(place));
-    return { seen: parsed(valueFields, stored?.payload)?.seen ?? {}, sequence: stored?.sequence ?? 0 };
+    const key = keyOf(place);
+    const stored = await this.#parts.values.read(key);
+    const seen = this.#unstored.get(key) ?? parsed(valueFields, stored?.payload)?.seen ?? {};
+    return { seen, sequence: stored?.sequence ?? 0 };
   }
 }
 
@@ -103,7 +114,7 @@ function isNews(known: string | undefined, identity: string): boolean {
 }
 
 function identityOf({ id, createdMs, epoch, refusal }: Destination): string {
-  if (refusal?.reason === 'NoSuchBucket') return GONE;
+  if (refusal?.reason === NO_BUCKET.reason) return GONE;
   const bucket = id ?? createdMs?.toString();
   return bucket === undefined ? UNKNOWN : shortHash(bucket) + (epoch === undefined ? '' : shortHash(epoch));
 }

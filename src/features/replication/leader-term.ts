@@ -40,7 +40,7 @@ export interface LeaderTermParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly buckets: Pick<MetadataStore['buckets'], 'list'>;
   readonly reader: VersionReader;
   readonly sites: Pick<ReplicationSites, 'refresh' | 'route'>;
-  readonly controls: Pick<Controls, 'read' | 'isPaused' | 'verify' | 'noteProgress'>;
+  readonly controls: Pick<Controls, 'read' | 'isPaused' | 'verify' | 'noteProgress' | 'mayStoreProgress'>;
   readonly values: DestinationWatchParts['values'];
   readonly openFeed: (listener: ChangeListener, signal: AbortSignal) => Promise<ReplicationFeed>;
   readonly newSiteReplicator: (access: TermAccess, signal: AbortSignal) => SiteReplicator;

@@ -16,6 +16,7 @@ import { backoffMs } from '../../base/platform/random.ts';
 import { Backlog, WORKERS_PER_SHARE, type SizeClass, type QueuedKey } from './backlog.ts';
 import { isConnectionFailure, SourceMonitor, type CopyFailure } from './copy-failure.ts';
 import { copyVersion, type CopyEnding } from './copy-version.ts';
+import { NO_BUCKET } from './destination.ts';
 import { travelsInParts } from './part-plan.ts';
 import { RetrySchedule, type ScheduledVersion } from './retry-schedule.ts';
 import { SiteScans, type ScanScope } from './site-scans.ts';
@@ -272,7 +273,7 @@ export class SiteReplicator {
     try {
       const ending = await copyVersion({ ...this.#parts, objects: source.objects }, version, this.#signal);
       this.#record(version, ending);
-      return ending.kind === 'failed' && ending.reason === 'NoSuchBucket' ? 'no-bucket' : 'done';
+      return ending.kind === 'failed' && ending.reason === NO_BUCKET.reason ? 'no-bucket' : 'done';
     } catch (error) {
       if (this.#signal.aborted) return 'deferred';
       const failure = source.classify(error);

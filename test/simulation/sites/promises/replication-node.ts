@@ -21,7 +21,7 @@ import { bucketSubject, objectSubject } from '../../../../src/metadata/subjects.
 
 const FEED_DELAY_MS = 250;
 const WITHOUT_RECORDS = {
-  members: { isFinalized: false },
+  members: { isFinalized: false, clusterVersion: 5 },
   records: () => ({ read: async () => undefined, change: async () => undefined }),
 };
 

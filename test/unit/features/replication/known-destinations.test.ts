@@ -13,12 +13,13 @@ const LISTED = { store: 'other', createdMs: 1 };
 const GONE = { store: 'other', refusal: { reason: 'NoSuchBucket' } };
 const site = { name: 'centre', endpoint: 'https://centre.invalid' };
 const placeOf = (id, to = 'photos') => ({ site, bucket: { id }, to });
+const mayStore = () => true;
 
 /** Each description goes to another leader. */
 async function changesIn(values, descriptions) {
   const changes = [];
   for (const destination of descriptions) {
-    const known = new KnownDestinations({ values, places: () => [] });
+    const known = new KnownDestinations({ values, mayStore, places: () => [] });
     await known.note(placeOf('id-photos'), destination, async (change) => changes.push(change));
   }
   return changes;
@@ -45,9 +46,22 @@ test('the stored value is the golden sample', async () => {
   expect(stored).toEqual([['replication-destinations.98', sample]]);
 });
 
+test('before the upgrade is finalized nothing is written, and the leader still notices a change', async () => {
+  const [values, changes] = [memoryValues(), []];
+  let isFinalized = false;
+  const known = new KnownDestinations({ values, mayStore: () => isFinalized, places: () => [] });
+  const note = (destination) => known.note(placeOf('id-photos'), destination, async (it) => changes.push(it));
+  await note(SECOND);
+  await note(FIRST);
+  expect([changes, values.stored.size]).toEqual([['replaced'], 0]);
+  isFinalized = true;
+  await note(FIRST);
+  expect(await changesIn(values, [SECOND])).toEqual(['replaced']);
+});
+
 /** Returns the number of places that are not kept track of. */
 async function untracked(values, places) {
-  const known = new KnownDestinations({ values, places: () => places });
+  const known = new KnownDestinations({ values, mayStore, places: () => places });
   for (const place of places) await known.note(place, FIRST, undefined);
   return (await Promise.all(places.map((place) => known.doubtAbout(place, FIRST)))).filter(Boolean).length;
 }
