@@ -20,7 +20,10 @@ export const PUT = {
 is interrupted. One part is in memory at a time. Parts have 16 MiB for the first 12 GiB, and reach 1 GiB after
 787 GiB. At the end a node reads the parts once, so that the ETag is the MD5 of the input, except with
 SSE-KMS. The input goes through a file in TMPDIR and a single PUT if multipart uploads or
-s3:GetBucketNotification are denied, or if a notification has the event Put without CompleteMultipartUpload.`,
+s3:GetBucketNotification are denied, or if a notification has the event Put without CompleteMultipartUpload.
+
+With -r, the command stores the regular files, and no empty directories. It names each link, special file,
+unreadable entry and name that cannot be a key, and then fails.`,
   shared: STORE,
 } as const;
 
@@ -28,6 +31,8 @@ export const GET = {
   args: 'BUCKET/KEY [FILE]',
   summary: 'download an object (- is standard output) or a prefix',
   options: { ...RECURSIVE, ...VERSION },
+  details: `With -r, the command names each object that it cannot read or give a file of its own, such as a//b beside
+a/b. It fetches the others, and then fails. It skips the empty markers of folders, and deletes no file.`,
   shared: STORE,
 } as const;
 

@@ -1,14 +1,17 @@
 // `predastore put` uploads a file, a directory or standard input.
 
-import { createReadStream } from 'node:fs';
-import { opendir, stat } from 'node:fs/promises';
+import { isUtf8 } from 'node:buffer';
+import { lstat, open, readdir, stat } from 'node:fs/promises';
 import { basename, join, relative, sep } from 'node:path';
+import { OBJECT_KEY_BYTES_MAX } from '../../../base/core/limits.ts';
+import { isS3Error } from '../../../contracts/s3-errors.ts';
 import type { PUT } from '../declarations/objects.ts';
 import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
 import { folderOf } from './objects.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
 import { parseLocation, show, targetOf, type Location } from './location.ts';
+import { Omissions } from './omissions.ts';
 import { result } from './output.ts';
 import { Progress } from './progress.ts';
 import { putStream } from './put-stream.ts';
@@ -19,7 +22,8 @@ export function put(input: Input<typeof PUT>): Promise<number> {
   const location = parseLocation(target, 'target');
   return withStore(input, (session) => {
     if (file === '-') return putStandardInput(session, location);
-    if (input.flags.recursive === true) return putFolder(session, file, location);
+    if (input.flags.recursive === true)
+      return putFolder(session, file, location, new Omissions(input, session.output.json));
     return putFile(session, file, targetOf(file, location));
   });
 }
@@ -29,29 +33,67 @@ async function putFile({ store, output }: Session, file: string, { bucket, key }
   const { size } = found;
   if (found.isDirectory()) throw misuse(`${file} is a folder: use put -r to upload its contents`);
   const progress = new Progress(output, basename(file), size);
-  const Body = progress.count(createReadStream(file));
-  const { ETag } = await store.putObject(
-    { Bucket: bucket, Key: key, Body, ContentLength: size },
-    { idempotencyKey: 'auto' },
-  );
+  // Opened here, so that an unreadable file fails before a request begins.
+  const source = (await open(file)).createReadStream();
+  const { ETag } = await store
+    .putObject(
+      { Bucket: bucket, Key: key, Body: progress.count(source), ContentLength: size },
+      { idempotencyKey: 'auto' },
+    )
+    .finally(() => source.destroy());
   const document = { Bucket: bucket, Key: key, Size: size, ETag };
   await result(output, document, `${file} -> ${show({ bucket, key })}`);
 }
 
-async function putFolder(session: Session, folder: string, location: Location): Promise<void> {
+async function putFolder(
+  session: Session,
+  folder: string,
+  location: Location,
+  omissions: Omissions,
+): Promise<void> {
   const { bucket, key: prefix } = folderOf(location);
-  const count = await inParallel(filesBelow(folder), (file) => {
+  let stored = 0;
+  await inParallel(filesAmong(folder, await namesIn(folder), omissions), async (file) => {
     const key = `${prefix}${relative(folder, file).split(sep).join('/')}`;
-    return putFile(session, file, { bucket, key });
+    if (Buffer.byteLength(key) > OBJECT_KEY_BYTES_MAX)
+      return omissions.add(file, `its key would have more than ${OBJECT_KEY_BYTES_MAX} bytes`);
+    try {
+      await putFile(session, file, { bucket, key });
+      stored += 1;
+    } catch (error) {
+      // A refusal by the store, such as that of a quota, would repeat for every file.
+      if (isS3Error(error)) throw error;
+      omissions.addFailure(file, error);
+    }
   });
-  session.output.log(`${count} files stored below ${show({ bucket, key: prefix })}`);
+  omissions.conclude(session.output, `${stored} files stored below ${show({ bucket, key: prefix })}`);
 }
 
-async function* filesBelow(folder: string): AsyncGenerator<string> {
-  for await (const entry of await opendir(folder)) {
-    const path = join(folder, entry.name);
-    if (entry.isDirectory()) yield* filesBelow(path);
-    else if (entry.isFile()) yield path;
+/** As bytes, because decoding would turn an invalid name into that of another file. */
+function namesIn(folder: string): Promise<Buffer[]> {
+  return readdir(folder, { encoding: 'buffer' });
+}
+
+/** Yields the regular files among the entries of a folder, and those below them. */
+async function* filesAmong(
+  folder: string,
+  names: readonly Buffer[],
+  omissions: Omissions,
+): AsyncGenerator<string> {
+  for (const name of names) {
+    const path = join(folder, name.toString());
+    if (!isUtf8(name)) {
+      omissions.add(path, 'its name is not valid UTF-8');
+      continue;
+    }
+    try {
+      const entry = await lstat(path);
+      if (entry.isDirectory()) yield* filesAmong(path, await namesIn(path), omissions);
+      else if (entry.isFile()) yield path;
+      else omissions.add(path, entry.isSymbolicLink() ? 'it is a symbolic link' : 'it is not a regular file');
+    } catch (error) {
+      omissions.addFailure(path, error);
+    }
   }
 }
 

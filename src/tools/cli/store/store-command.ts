@@ -65,9 +65,17 @@ const HINTS: Readonly<Record<string, string | undefined>> = {
 
 /** Errors of the file system, in words and with the name of the file. */
 function withFileName(error: unknown): unknown {
-  if (!(error instanceof Error) || !('path' in error) || !('code' in error)) return error;
+  const problem = fileProblemOf(error);
+  return problem === undefined ? error : misuse(problem);
+}
+
+/** Undefined unless the file system has refused a path. */
+export function fileProblemOf(error: unknown): string | undefined {
+  if (typeof error !== 'object' || error === null || !('path' in error) || !('code' in error))
+    return undefined;
   const words = FILE_PROBLEMS[String(error.code)];
-  return words === undefined ? error : misuse(`${String(error.path)}: ${words}`);
+  // The `path` of a failed rename is the temporary file.
+  return words === undefined ? undefined : `${String('dest' in error ? error.dest : error.path)}: ${words}`;
 }
 
 const FILE_PROBLEMS: Readonly<Record<string, string | undefined>> = {
@@ -76,10 +84,14 @@ const FILE_PROBLEMS: Readonly<Record<string, string | undefined>> = {
   ENOTDIR: 'that is not a folder',
   EISDIR: 'that is a folder',
   EEXIST: 'that exists already',
+  EPERM: 'permission denied',
+  ENAMETOOLONG: 'the name is too long',
+  EINVAL: 'the file system refuses that name',
+  ELOOP: 'its symbolic links form a loop',
   EROFS: 'the file system is read-only',
 };
 
-function exitCodeOf({ code, status }: S3Error): number {
+export function exitCodeOf({ code, status }: S3Error): number {
   if (status === 404) return EXIT.missing;
   if (status === 403) return EXIT.denied;
   return status >= 500 || code === 'RequestTimeout' ? EXIT.unavailable : EXIT.failed;

@@ -1,12 +1,14 @@
 // `predastore put|get|ls|rm|mb|rb|cp|stat` as people and scripts use them, over a real nats-server.
 
-import { chmod, mkdir, mkdtemp, readFile, readdir, rm as remove, writeFile } from 'node:fs/promises';
+import { execFileSync } from 'node:child_process';
+import { chmod, mkdir, mkdtemp, readFile, readdir, rm as remove, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { bytesText } from '../../../../src/base/core/amounts.ts';
 import type { Output } from '../../../../src/tools/cli/store/output.ts';
 import { Progress } from '../../../../src/tools/cli/store/progress.ts';
+import { openStore } from '../../../../src/tools/cli/store/store-command.ts';
 import { runCommand } from '../../../../src/tools/cli/run-command.ts';
 import { operationNames } from '../../../../src/contracts/operations.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
@@ -43,9 +45,13 @@ interface Ran {
   readonly told: string;
 }
 
-async function run(name: string, args: string[], extra: Record<string, string> = {}): Promise<Ran> {
+async function run(
+  name: string,
+  args: string[],
+  extra: Record<string, string> = {},
+  told: string[] = [],
+): Promise<Ran> {
   const out: Buffer[] = [];
-  const told: string[] = [];
   const output = (json: boolean, quiet: boolean): Output => ({
     json,
     isTerminal: false,
@@ -56,6 +62,14 @@ async function run(name: string, args: string[], extra: Record<string, string> =
   const environment = { NATS_URL: nats.urls.join(','), PREDASTORE_ACCOUNT: ACCOUNT, ...extra };
   const code = await runCommand([name, ...args], { environment, output });
   return { code, out: Buffer.concat(out).toString(), told: told.join('\n') };
+}
+
+/** Runs a recursive transfer that must fail with `summary`. Resolves with its other messages. */
+async function leftOutBy(name: string, args: string[], summary: string): Promise<string[]> {
+  const told: string[] = [];
+  const failure = { exitCode: 1, message: summary };
+  await expect(run(name, ['-r', '--quiet', ...args], {}, told)).rejects.toMatchObject(failure);
+  return told.map((line) => line.replaceAll(`${folder}/`, '')).sort();
 }
 
 const lines = (text: string): string[] => text.trim().split('\n');
@@ -182,8 +196,63 @@ describe('the commands on the store', () => {
     const file = join(folder, 'x');
     await writeFile(file, 'evil');
     await run('put', [file, 'photos/p/../../escape']);
-    await expect(run('get', ['-r', 'photos/p', join(folder, 'inner')])).rejects.toThrow('outside of');
+    const summary = '0 objects fetched from photos/p/, and 1 left out';
+    expect(await leftOutBy('get', ['photos/p', join(folder, 'in', 'ner')], summary)).toEqual([
+      'left out p/../../escape: it would be written outside of in/ner',
+    ]);
     expect(await readdir(folder)).not.toContain('escape');
+  });
+
+  test('put -r names what it leaves out, stores the rest, and fails', async () => {
+    const deep = Array(5).fill('d'.repeat(250)).join('/');
+    await mkdir(join(folder, deep), { recursive: true });
+    for (const name of ['file', `${deep}/file`]) await writeFile(join(folder, name), 'data');
+    await writeFile(Buffer.concat([Buffer.from(`${folder}/caf`), Buffer.of(0xe9)]), 'Latin-1');
+    await symlink('file', join(folder, 'link'));
+    execFileSync('mkfifo', [join(folder, 'pipe')]);
+    expect(await leftOutBy('put', [folder, 'photos'], '1 files stored below photos, and 4 left out')).toEqual(
+      [
+        'left out caf\uFFFD: its name is not valid UTF-8',
+        `left out ${deep}/file: its key would have more than 1024 bytes`,
+        'left out link: it is a symbolic link',
+        'left out pipe: it is not a regular file',
+      ],
+    );
+    expect(lines((await run('ls', ['-r', 'photos'])).out)).toEqual(['file']);
+  });
+
+  test('get -r names what it leaves out, fetches the rest, and fails, also over an earlier copy', async () => {
+    const [file, target] = [join(folder, 'x'), join(folder, 'out')];
+    const [longest, tooLong] = ['n'.repeat(255), 'n'.repeat(256)];
+    const fetched = ['a.txt', 'a/b', 'alone//b', 'one/same', longest];
+    for (const key of [...fetched, 'a', 'a//b', 'a/./b', 'taken', tooLong]) {
+      await writeFile(file, key);
+      await run('put', [file, `photos/${key}`]);
+    }
+    await writeFile(file, 'data');
+    await run('put', [file, 'photos/two//same']);
+    const store = await openStore({}, { NATS_URL: nats.urls.join(','), PREDASTORE_ACCOUNT: ACCOUNT });
+    await store.putObject({ Bucket: 'photos', Key: 'full/', Body: 'data' });
+    await store.putObject({ Bucket: 'photos', Key: 'empty/', Body: '' });
+    await store.close();
+    await mkdir(join(target, 'taken'), { recursive: true });
+    // Two names for one folder, as on a file system that ignores case.
+    await mkdir(join(target, 'one'));
+    await symlink('one', join(target, 'two'));
+    for (let round = 0; round < 2; round += 1) {
+      expect(
+        await leftOutBy('get', ['photos', target], '5 objects fetched from photos, and 7 left out'),
+      ).toEqual([
+        'left out a/./b: another key was written to out/a/b',
+        'left out a//b: another key was written to out/a/b',
+        'left out a: other keys need a folder of that name',
+        'left out full/: it has data, but the name of a folder',
+        `left out ${tooLong}: out/${tooLong}: the name is too long`,
+        'left out taken: out/taken: that is a folder',
+        'left out two//same: another key was written to out/two/same',
+      ]);
+      for (const key of fetched) expect(await readFile(join(target, key), 'utf8')).toBe(key);
+    }
   });
 
   test('print one JSON document per result for scripts', async () => {
