@@ -1,10 +1,15 @@
 // The guide's pages on buckets, snapshots, events, encryption and roles run as they are printed, on one node
 // that `predastore init` has set up. Only addresses, paths and secrets are replaced.
 
-import { appendFileSync, copyFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, copyFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
-import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
+import {
+  CreateBucketCommand,
+  DeleteObjectCommand,
+  GetObjectCommand,
+  PutObjectCommand,
+} from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { hasAwsClients } from '../../support/aws-clients/pinned-clients.ts';
 import { pageText } from '../../support/documented-commands.ts';
@@ -65,6 +70,7 @@ function configure(text): void {
     s3 = machine.s3(5);
     for (const Bucket of ['photos', 'backups']) await s3.send(new CreateBucketCommand({ Bucket }));
     await put('docs/plan', 'first');
+    await put('docs/old', 'old');
   });
 
   afterAll(() => Promise.all([machines.close(), receiver.stop(), workloads.stop(), people.stop()]));
@@ -72,8 +78,24 @@ function configure(text): void {
   test('snapshots are taken, read, restored, forked, scheduled and locked', async () => {
     expect(await follow('snapshots.md', 'Take a snapshot')).toContain('photos-snap-1-s3alias');
     await put('docs/plan', 'second');
-    await follow('snapshots.md', 'Read and back up');
-    expect(readFileSync(pathOf('photos-backup/docs/plan'), 'utf8')).toBe('first');
+    const backUp = blocks.takeAll('snapshots.md', 'Read and back up');
+    const docsAfter = async (commands) => {
+      await terminal.run(commands);
+      const newest = readdirSync(machine.directory)
+        .filter((name) => name.startsWith('photos-backup'))
+        .sort()
+        .at(-1);
+      const docs = pathOf(`${newest}/docs`);
+      return Object.fromEntries(
+        readdirSync(docs).map((name) => [name, readFileSync(join(docs, name), 'utf8')]),
+      );
+    };
+    expect(await docsAfter(backUp)).toEqual({ plan: 'first', old: 'old' });
+    // The next backup has an overwrite of the same size, and lacks a deleted object.
+    await put('docs/plan', 'third');
+    await s3.send(new DeleteObjectCommand({ Bucket: 'photos', Key: 'docs/old' }));
+    await terminal.run('predastore snapshot add --bucket photos; sleep 1');
+    expect(await docsAfter(backUp.replaceAll('snap-1-', 'snap-2-'))).toEqual({ plan: 'third' });
     expect(await follow('snapshots.md', 'Restore')).toMatch(/^M +docs\/plan/m);
     expect(await follow('snapshots.md')).toContain('hourly');
     expect([await read('photos', 'docs/plan'), await read('photos-test', 'docs/plan')]).toEqual([
