@@ -89,9 +89,14 @@ async function getFolder(
   const fetchKey = async (key: string): Promise<void> => {
     const file = resolve(root, key.slice(folder.key.length));
     // A key may be any text, including `../../.ssh/authorized_keys`.
-    if (!file.startsWith(join(root, sep)))
-      return omissions.add(key, `it would be written outside of ${target}`);
-    if (key.includes('\0')) return omissions.add(key, 'the name of a file cannot contain a null character');
+    if (!file.startsWith(join(root, sep))) {
+      omissions.add(key, `it would be written outside of ${target}`);
+      return;
+    }
+    if (key.includes('\0')) {
+      omissions.add(key, 'the name of a file cannot contain a null character');
+      return;
+    }
     try {
       await mkdir(dirname(file), { recursive: true });
       await access(dirname(file), constants.W_OK);

@@ -32,7 +32,8 @@ export class Omissions {
     if (isS3Error(error)) {
       if (error.status === 503 || error.code === 'NoSuchBucket') throw error;
       this.#exitCode = exitCodeOf(error);
-      return this.add(name, `${error.message} (${error.code})`, error.code);
+      this.add(name, `${error.message} (${error.code})`, error.code);
+      return;
     }
     const problem = fileProblemOf(error);
     if (problem === undefined) throw error;

@@ -55,8 +55,10 @@ async function putFolder(
   let stored = 0;
   await inParallel(filesAmong(folder, await namesIn(folder), omissions), async (file) => {
     const key = `${prefix}${relative(folder, file).split(sep).join('/')}`;
-    if (Buffer.byteLength(key) > OBJECT_KEY_BYTES_MAX)
-      return omissions.add(file, `its key would have more than ${OBJECT_KEY_BYTES_MAX} bytes`);
+    if (Buffer.byteLength(key) > OBJECT_KEY_BYTES_MAX) {
+      omissions.add(file, `its key would have more than ${OBJECT_KEY_BYTES_MAX} bytes`);
+      return;
+    }
     try {
       await putFile(session, file, { bucket, key });
       stored += 1;
