@@ -2,8 +2,9 @@
 
 import { systemClock } from '../../../base/platform/clock.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import type { StorageClassName } from '../../../contracts/storage-classes.ts';
 import { CommandError, EXIT } from '../command.ts';
-import { COUNTING, progressLines } from './class-text.ts';
+import { amountText, COUNTING, progressLines } from './class-text.ts';
 import type { NodeCalls } from './node-calls.ts';
 import { waitUntil } from './wait-until.ts';
 
@@ -57,6 +58,36 @@ export async function runTransitions(calls: NodeCalls, { wait }: { readonly wait
   });
 }
 
+/**
+ * A lifecycle pass also ends if it has skipped objects, or began before the class was applied. Applying the
+ * class again changes nothing, and counts the transitions that are still due.
+ */
+export async function untilTransitioned(calls: NodeCalls, name: StorageClassName): Promise<void> {
+  const stall = new Stall();
+  let fewest = Infinity;
+  const look = async (): Promise<string | undefined> => {
+    requireApplied(await calls.askAny('AdminStorageClasses', {}), name);
+    const { change } = await calls.askAny('AdminStorageClasses', { action: 'apply', name });
+    const due = change?.transitions;
+    if (due === undefined) return COUNTING;
+    if (due.objects === 0) return undefined;
+    fewest = Math.min(fewest, due.objects);
+    const left = `Lifecycle rules have yet to move ${amountText(due)} to ${name}.`;
+    stall.check(fewest, STALLED_MAX_MS, `${left} They may wait for replication; see also predastore tasks.`);
+    return left;
+  };
+  await waitUntil(look, { isCostly: true });
+}
+
+/** Nothing moves to a pending class, so its empty backlog proves nothing. */
+function requireApplied({ classes }: Reply, name: string): void {
+  if (classes.some((one) => one.name === name && one.pending))
+    throw new CommandError(
+      EXIT.failed,
+      `${name} was changed meanwhile, and is pending. See predastore class list.`,
+    );
+}
+
 /** Other classes may still have work. */
 export async function untilMoved(calls: NodeCalls, name: string): Promise<Reply> {
   let reply: Reply = { classes: [] };
@@ -65,13 +96,13 @@ export async function untilMoved(calls: NodeCalls, name: string): Promise<Reply>
   const failures = new Map<number, string>();
   const look = async (): Promise<string | readonly string[] | undefined> => {
     reply = await calls.askAny('AdminStorageClasses', {});
-    const { remaining_objects: counted, classes = [], problem } = reply.reencoding ?? {};
+    requireApplied(reply, name);
+    const { classes = [], problem } = reply.reencoding ?? {};
     const target = reply.classes.some((one) => one.name === name) ? name : 'STANDARD';
     const own = classes.find(({ storage_class: to }) => to === target);
-    if (own === undefined) return counted === undefined ? COUNTING : undefined;
+    if (own === undefined) return doubtAboutEmptyBacklog(reply, stall);
     const { state, remaining_bytes: left } = own;
-    if (problem !== undefined && !classes.some((one) => one.problem === problem))
-      failures.set(left, `${problem}.`);
+    if (hasGeneralProblem(reply)) failures.set(left, `${problem}.`);
     if (state === 'paused')
       stall.check(state, 0, 'Moves are paused. Continue them with predastore rs resume.');
     else if (state === 'waiting') stall.check(state, BLOCKED_MAX_MS, own.problem);
@@ -80,4 +111,20 @@ export async function untilMoved(calls: NodeCalls, name: string): Promise<Reply>
   };
   await waitUntil(look, { isCostly: true });
   return reply;
+}
+
+/** Whether the problem is not that of one class. */
+function hasGeneralProblem({ reencoding }: Reply): boolean {
+  const { classes = [], problem } = reencoding ?? {};
+  return problem !== undefined && !classes.some((one) => one.problem === problem);
+}
+
+/** Undefined if the node has counted all records, so that a class without a backlog has moved. */
+function doubtAboutEmptyBacklog(reply: Reply, stall: Stall): string | undefined {
+  if (reply.reencoding?.remaining_objects === undefined) return COUNTING;
+  const { state, classes = [], problem = 'The metadata cannot be read completely.' } = reply.reencoding;
+  const isHeld = state === 'waiting' && hasGeneralProblem(reply);
+  if (state === 'done' || (classes.length > 0 && !isHeld)) return undefined;
+  stall.check('unproven', BLOCKED_MAX_MS, problem);
+  return problem;
 }

@@ -11,7 +11,7 @@ import type { Input } from '../input.ts';
 import { EXIT, misuse, report } from '../command.ts';
 import { configFileOf } from '../local/config-file.ts';
 import { amountText, classLines, COUNTING } from './class-text.ts';
-import { runTransitions, untilMoved } from './class-wait.ts';
+import { runTransitions, untilMoved, untilTransitioned } from './class-wait.ts';
 import { printReply, withCalls, type NodeCalls } from './node-calls.ts';
 import { codeOf } from './rs.ts';
 import { waitUntil } from './wait-until.ts';
@@ -97,13 +97,14 @@ async function move(calls: NodeCalls, request: Request, flags: Flags): Promise<n
     return reply.change?.moves === undefined ? COUNTING : undefined;
   });
   const { change = { done: false } } = reply;
-  const { name = '' } = request;
+  const { name = 'STANDARD' } = request;
   if (!change.done) {
     const cause = `Removing ${name} would move ${amountText(change.moves)}, so nothing has changed`;
     throw misuse(`${cause}. Repeat the command with --apply to accept that.`);
   }
   const hasTransitions = (change.transitions?.objects ?? 0) > 0;
   if (hasTransitions) await runTransitions(calls, flags);
+  if (hasTransitions && flags.wait === true) await untilTransitioned(calls, name);
   if (flags.wait === true) reply = { ...(await untilMoved(calls, name)), change };
   const outcome = request.action === 'apply' ? 'is applied' : 'has no definition any more';
   const more = hasTransitions ? `, and ${amountText(change.transitions)} by lifecycle rules` : '';

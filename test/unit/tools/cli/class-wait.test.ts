@@ -2,7 +2,11 @@
 
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
-import { runTransitions, untilMoved } from '../../../../src/tools/cli/commands/class-wait.ts';
+import {
+  runTransitions,
+  untilMoved,
+  untilTransitioned,
+} from '../../../../src/tools/cli/commands/class-wait.ts';
 
 const COLD = 'GLACIER_IR';
 const HOUR_MS = 3_600_000;
@@ -62,4 +66,27 @@ test('it outlasts a short obstacle and a large object, and does not wait for ano
   const own = () => moving(nowMs < 20_000 ? { state: 'waiting', problem: 'Down.' } : { state: 'running' });
   await movesWith(() => (nowMs < HOUR_MS ? [other, own()] : [other]), other.problem);
   expect(nowMs).toBe(HOUR_MS);
+});
+
+test.each([
+  ['a record cannot be read', {}, { state: 'waiting', problem: 'The metadata is fenced.' }, 'fenced'],
+  ['that is so during a pause', {}, { state: 'paused' }, 'cannot be read'],
+  ['the class is pending again', { pending: true }, { state: 'done' }, 'is pending'],
+])('an empty backlog is no success if %s', async (_, definition, progress, cause) => {
+  const reencoding = { remaining_objects: 0, classes: [], ...progress };
+  const askAny = async () => ({ classes: [{ name: COLD, ...definition }], reencoding });
+  await expect(untilMoved({ askAny }, COLD)).rejects.toThrow(cause);
+});
+
+test('after the lifecycle pass it waits until no transition is due, and fails if some stay', async () => {
+  const withDue = (objectsNow) => {
+    const askAny = async () => ({
+      classes: [],
+      change: { transitions: { objects: objectsNow(), bytes: 1 } },
+    });
+    return untilTransitioned({ askAny }, COLD);
+  };
+  await withDue(() => (nowMs < 60_000 ? 3 : 0));
+  expect(nowMs).toBe(60_000);
+  await expect(withDue(() => 3)).rejects.toThrow('have yet to move 3 objects');
 });
