@@ -102,6 +102,26 @@ test.each(['https', 'nats'])('%s restores a prefix and forks', async (transport)
   expect(await keysOf(`${Bucket}-fork`)).toEqual(['a/old']);
 });
 
+test('a restore that cannot put a key back names it, and fails', async () => {
+  const Bucket = 'refusing';
+  await s3('CreateBucket', { Bucket });
+  for (const Key of ['free', 'key']) await s3('PutObject', { Bucket, Key, Body: 'x' });
+  await s3('CreateSnapshot', { Buckets: [Bucket], Name: Bucket });
+  for (const Key of ['free', 'key']) await s3('DeleteObject', { Bucket, Key });
+  const deny = {
+    Effect: 'Deny',
+    Principal: '*',
+    Action: 's3:PutObject',
+    Resource: `arn:aws:s3:::${Bucket}/key`,
+  };
+  await s3('PutBucketPolicy', {
+    Bucket,
+    Policy: JSON.stringify({ Version: '2012-10-17', Statement: [deny] }),
+  });
+  const text = expect.stringMatching(/still differs from snapshot \d+ in 1 key.*key: .*AccessDenied/s);
+  expect(await callers.https('restore', Bucket, Bucket, '--yes')).toEqual({ code: 1, text });
+});
+
 test.each([
   ['dryrun=true', 'NotImplemented'],
   ['dry-run=yes', 'InvalidArgument'],

@@ -122,7 +122,10 @@ function httpRequestOf(name: OperationName, request: object): S3Request {
 
 function replyIn(name: OperationName, response: TextResponse): unknown {
   const { reply, replyDocument } = operations[name];
-  const failure = errorIn(response);
+  // The reply of a restore has an `Error` element for each key that failed.
+  const isReply =
+    response.status === 200 && replyDocument !== undefined && response.text.includes(`<${replyDocument}`);
+  const failure = isReply ? undefined : errorIn(response);
   if (failure === undefined)
     return replyDocument === undefined ? {} : readElement(parseXml(response.text, replyDocument), reply);
   const { code, message } = failure;
