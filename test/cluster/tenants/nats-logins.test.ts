@@ -19,7 +19,8 @@ import { systemClock } from '../../../src/base/platform/clock.ts';
 import { deriveSecret } from '../../../src/base/platform/master-key.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { PREDASTORE, TestCluster } from '../../support/cluster.ts';
-import { until } from '../../support/until.ts';
+import { freezeProcess } from '../../support/freeze-process.ts';
+import { until, untilValue } from '../../support/until.ts';
 
 jest.setTimeout(60_000);
 
@@ -430,6 +431,25 @@ describe('the end of a login', () => {
     await connection.closed();
     await expect(plain(key)).rejects.toThrow(/Authorization Violation/);
   });
+
+  test('a revoked key is refused while the node of its server is frozen, and disconnected afterwards', async () => {
+    const key = await createKey(ALICE);
+    const connection = await plain(key, 2);
+    const answer = () =>
+      connection.request(`s3.as.${key.id}.listbuckets`, '{}', { timeout: 2_000 }).then(
+        (reply) => reply.json(),
+        () => undefined, // The frozen node has received it.
+      );
+    freezeProcess(await cluster.pidOf(2));
+    try {
+      expect((await cluster.predastore('key', 'remove', key.id)).code).toBe(0);
+      const reply = await untilValue(answer, (one) => one !== undefined, 60_000);
+      expect(['AccessDenied', 'InvalidAccessKeyId']).toContain(reply.Code);
+    } finally {
+      await cluster.resume(2);
+    }
+    await connection.closed();
+  }, 120_000);
 
   test('a session needs its token, and ends with its key', async () => {
     const key = await createKey(ALICE, { read_only: true });
