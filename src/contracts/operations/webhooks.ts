@@ -98,6 +98,10 @@ export const adminListWebhooks = operation('AdminListWebhooks', {
       }),
       'In name order.',
     ),
+    unchecked_changes: integer(
+      COUNT,
+      'The newest metadata changes, whose events may not have entered a backlog yet.',
+    ).optional(),
   },
 });
 

@@ -5,7 +5,7 @@ import { storageNodes } from '../../contracts/config/config.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import { WEBHOOK_BACKLOG_EVENTS_MAX } from '../../contracts/webhooks.ts';
-import { leaseBucket, LeaderLease } from '../../cluster/election/leader-lease.ts';
+import { leaseBucket, LeaderLease, publishedSequence } from '../../cluster/election/leader-lease.ts';
 import { deriveSecret } from '../../base/platform/master-key.ts';
 import { BacklogStream } from './backlog-stream.ts';
 import { DISPATCHER_LEASE, WebhookDispatcher } from './dispatcher.ts';
@@ -41,6 +41,7 @@ export function startWebhooks(plan: FeatureContext, runtime: Runtime) {
   dispatcher.start();
   const admin = new WebhookAdmin({
     ...common,
+    publishedSequence: () => publishedSequence(values),
     missingSupport: () => missingSupport(metadata.members, storageNodes(config)),
   });
   const feature = {

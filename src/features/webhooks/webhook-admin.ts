@@ -35,6 +35,8 @@ export interface WebhookAdminParts extends Pick<Runtime, 'clock' | 'logger' | 'r
   readonly backlog: BacklogStream;
   readonly statuses: StatusStore;
   readonly cipher: SecretCipher;
+  /** The sequence of the metadata stream up to which every event has entered its backlog. */
+  readonly publishedSequence: () => Promise<number>;
   /** Says which nodes must be upgraded before the cluster can have webhooks. */
   readonly missingSupport: () => string | undefined;
 }
@@ -150,13 +152,17 @@ export class WebhookAdmin {
   }
 
   async list(): Promise<ReplyOf<'AdminListWebhooks'>> {
-    const { table, backlog } = this.#parts;
-    await table.catchUp();
+    const { table, backlog, publishedSequence } = this.#parts;
+    const sequence = await table.catchUp();
     const records = table.list();
-    const counts = records.length === 0 ? [] : await backlog.counts({});
+    if (records.length === 0) return { webhooks: [] };
+    // Read before the counts, so that an event that enters a backlog meanwhile is in one of the two.
+    const unchecked = Math.max(0, sequence - (await publishedSequence()));
+    const counts = await backlog.counts({});
     const countsOf = (id: string): BacklogCount[] => counts.filter(({ webhookId }) => webhookId === id);
     return {
       webhooks: await Promise.all(records.map((record) => this.#report(record, countsOf(record.id)))),
+      unchecked_changes: unchecked,
     };
   }
 

@@ -32,6 +32,9 @@ const ACTIONS: Readonly<Record<Input<typeof WEBHOOK>['subcommand'], Action>> = {
     const json = await calls.askAny('AdminListWebhooks', {});
     const label = await accountLabels(calls);
     const lines = json.webhooks.flatMap((one) => reportLines(one, label));
+    const { unchecked_changes: unchecked = 0 } = json;
+    if (unchecked > 0)
+      lines.push(`The backlogs may lack the events of the last ${counted(unchecked, 'change')}.`);
     return { json, lines: lines.length === 0 ? ['no webhooks'] : lines };
   },
   add: async (calls, name, { unset: _defaults, url, accounts, ...rest }) => {

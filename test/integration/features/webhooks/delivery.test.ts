@@ -8,7 +8,11 @@ import { StreamAdmin } from '../../../../src/net/bus/jetstream/stream-admin.ts';
 import { webhookArn } from '../../../../src/contracts/webhooks.ts';
 import { EventLog } from '../../../../src/features/events/event-log.ts';
 import { EventPublisher } from '../../../../src/features/events/event-publisher.ts';
-import { LeaderLease, leaseBucket } from '../../../../src/cluster/election/leader-lease.ts';
+import {
+  LeaderLease,
+  leaseBucket,
+  publishedSequence,
+} from '../../../../src/cluster/election/leader-lease.ts';
 import { systemClock as clock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
@@ -111,7 +115,11 @@ beforeAll(async () => {
   const backlog = new BacklogStream({ connection, table });
   const cipher = new SecretCipher(random.bytes(32));
   parts = { connection, table, backlog, cipher, statuses: new StatusStore(values), clock, random, logger };
-  admin = new WebhookAdmin({ ...parts, missingSupport: () => outdatedNodes });
+  admin = new WebhookAdmin({
+    ...parts,
+    missingSupport: () => outdatedNodes,
+    publishedSequence: () => publishedSequence(values),
+  });
   startDispatcher();
   outdatedNodes = 'Upgrade node 2.';
   await expect(register('early')).rejects.toThrow('Upgrade node 2.');
@@ -413,6 +421,21 @@ test(
     startPublisher();
     await untilAccepted(receiver, 1);
     expect(keysOf(receiver.accepted)).toEqual(['key']);
+  },
+  LONG_MS,
+);
+
+test(
+  'the list counts the changes whose events have not entered a backlog yet',
+  async () => {
+    const { receiver, write } = await register('behind');
+    await publisher.stop();
+    await write('key');
+    expect((await reportOf('behind')).backlog).toBe(0);
+    expect((await admin.list()).unchecked_changes).toBeGreaterThan(0);
+    startPublisher();
+    await until(async () => (await admin.list()).unchecked_changes === 0, LONG_MS);
+    await untilAccepted(receiver, 1);
   },
   LONG_MS,
 );
