@@ -50,5 +50,6 @@ export const NODE = {
   },
   options: { ...JSON_OPTION, '--count': 'count the shards of each node even in a large cluster' },
   details: `With drain, --force skips the checks of the room and redundancy that remain.
+With remove, it gives up the objects that need the node. With retire and replace, it refuses while there are any.
 You can interrupt retire, replace and drain --wait. The cluster keeps moving shards, and a repeated command continues.`,
 } as const;

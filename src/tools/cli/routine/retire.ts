@@ -3,10 +3,10 @@
 //
 // Invariants:
 //   1. Each step follows from the state of the cluster, so a repeated command continues where it was.
-//   2. A node is removed with its shards only with --force, and only while it is silent and every object can
-//      be read without it.
+//   2. A node is removed with its shards only with --force, and only while it is silent and a check of the
+//      shards of every object has just shown that none waits for it.
 
-import { isPredastoreError } from '../../../base/core/errors.ts';
+import { isPredastoreError, messageOf } from '../../../base/core/errors.ts';
 import { nodeId, type NodeId } from '../../../base/core/ids.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import type { Health, Membership } from '../../../cluster/health/verdict.ts';
@@ -19,7 +19,7 @@ import { withCalls, type NodeCalls } from '../commands/node-calls.ts';
 import { askRing, idsIn, nodeIdOf, untilDrained } from '../commands/ring-calls.ts';
 import { shellWord } from '../commands/shell-lines.ts';
 import { draftFor, issueToken } from '../commands/issue-token.ts';
-import { waitUntil } from '../commands/wait-until.ts';
+import { retryDuringOutage, waitUntil } from '../commands/wait-until.ts';
 import { printMessage } from '../terminal.ts';
 
 const TOKEN_TTL_MS = 3_600_000;
@@ -27,6 +27,7 @@ const TOKEN_TTL_MS = 3_600_000;
 const REMOVAL_TRIES_MAX = 4;
 const REMOVAL_PAUSE_MS = 2_000;
 const ELECTION_WAIT_MS = 15_000;
+const OUTAGE = { limitMs: 15_000, pauseMs: REMOVAL_PAUSE_MS, notice: 'Waiting for the nodes to answer.' };
 
 type Member = Membership['nodes'][number];
 
@@ -71,12 +72,9 @@ function requireKnown(id: NodeId, ring: Membership, isReplacing: boolean): void 
 
 /** Refuses before the first change what a later step would refuse, or what would lose data. */
 async function requirePossible(departure: Departure, ring: Membership, isJoining: boolean): Promise<void> {
-  const { calls, id, isLost } = departure;
-  const isUp = (await calls.report(id, 'AdminStatus')) !== undefined;
-  if (isUp && isLost) throw misuse(`node ${id} answers, so it is not lost. Leave out --force.`);
-  if (!isUp && !isLost)
-    throw misuse(`node ${id} does not answer. Start it, or add --force if it is permanently lost.`);
-  await requireNothingLost(departure);
+  await requireSilenceAsStated(departure);
+  // The check for a lost node is slow, and the removal begins with it.
+  if (isJoining || !departure.isLost) await requireNothingLost(departure);
   await requireMembersRemain(departure, ring, isJoining);
 }
 
@@ -98,15 +96,24 @@ async function requireMembersRemain(
     );
 }
 
-async function requireNothingLost({ calls, id, isLost }: Departure): Promise<void> {
+async function requireSilenceAsStated({ calls, id, isLost }: Departure): Promise<void> {
+  const isUp = (await calls.report(id, 'AdminStatus')) !== undefined;
+  if (isUp && isLost) throw misuse(`node ${id} answers, so it is not lost. Leave out --force.`);
+  if (!isUp && !isLost)
+    throw misuse(`node ${id} does not answer. Start it, or add --force if it is permanently lost.`);
+}
+
+async function requireNothingLost(departure: Departure): Promise<void> {
+  const { calls, id, isLost } = departure;
   if (isLost) {
-    const { state, summary } = await healthAfterElection(calls);
-    if (state === 'unavailable')
+    const reason = await whyNeeded(calls, id);
+    if (reason !== undefined)
       throw new CommandError(
         EXIT.failed,
-        `${summary} Removing node ${id} could lose objects. Start the other nodes and repair the disks that "predastore status" names, or accept the loss with "predastore node remove ${id} --force".`,
+        `${reason} Removing node ${id} could lose objects. Start the nodes, repair the disks that "predastore status" names, and repeat the command. "predastore lost list" shows the objects that wait for a node. To accept their loss, run "predastore node remove ${id} --force".`,
       );
-    return;
+    // The check has counted the shards of a node that has returned meanwhile.
+    return requireSilenceAsStated(departure);
   }
   const status = await calls.report(id, 'AdminStatus');
   if (status?.foreign_shards === true || status?.disks?.some(({ held }) => held !== undefined) === true)
@@ -114,6 +121,26 @@ async function requireNothingLost({ calls, id, isLost }: Departure): Promise<voi
       EXIT.failed,
       `node ${id} keeps shards that the metadata does not name, and a drain would leave them behind. "predastore status" says how to recover or discard them.`,
     );
+}
+
+/** Says why objects may need a silent node. A verdict without an outage does not prove that none does. */
+async function whyNeeded(calls: NodeCalls, id: NodeId): Promise<string | undefined> {
+  const { state, summary } = await healthAfterElection(calls);
+  if (state === 'unavailable') return summary;
+  printMessage(`Checking that every object can be read without node ${id}.`);
+  try {
+    let after = '';
+    do {
+      const page = await retryDuringOutage(() => calls.askAny('AdminListLost', { after }), OUTAGE);
+      if (page.objects.some(({ waiting_for: nodes }) => nodes?.includes(id) === true))
+        return `Some objects cannot be read without node ${id}.`;
+      after = page.next;
+    } while (after !== '');
+    return undefined;
+  } catch (error) {
+    if (!isPredastoreError(error) && !(error instanceof CommandError)) throw error;
+    return `The objects could not be checked (${messageOf(error).replace(/\.$/, '')}).`;
+  }
 }
 
 /** The lost node may have led the metadata until a moment ago. */
