@@ -500,3 +500,28 @@ test('a field says that the metadata has no leader', () => {
   const flagWith = (state) => verdict([up(1, { state }), down(2), down(3)]).no_metadata_leader;
   expect(['Unavailable', 'Fenced', 'Follower'].map(flagWith)).toEqual([true, undefined, undefined]);
 });
+
+describe('before the unreadable objects are counted', () => {
+  const lacking = (id, lost, changes = {}) => ({
+    ...up(id, { shards_missing: 9, ...changes }),
+    work: { repair: { sweep_lost: lost, sweep_failed: 0 }, scrub: { damaged: 0, completed: '' } },
+  });
+  const MAY = /^Unavailable: some objects may be unreadable/;
+
+  test.each([
+    ['a node is down during a rebuild', [up(1), lacking(2, 9), up(3), down(4)], MAY],
+    ['a node is down while another catches up', [up(1), lacking(2, 0), up(3), down(4)], MAY],
+    ['two nodes rebuild a disk', [up(1), lacking(2, 9), lacking(3, 9)], MAY],
+    ['one node rebuilds a disk', [up(1), lacking(2, 9), up(3)], /^Degraded/],
+    ['all nodes rebuild a removed one', [1, 2, 3].map((id) => lacking(id, 0)), /^Degraded/],
+    [
+      'a node restarts',
+      [up(1), up(2, { shards_unchecked: 'x', repairs_owed: 1 }), up(3), down(4)],
+      /^Degraded/,
+    ],
+    ['shards wait for room', [up(1), lacking(2, 9, { shards_without_room: 9 }), up(3), down(4)], /^Degraded/],
+    ['the count has ended', [up(1), lacking(2, 9, { lost_objects: 2 }), up(3), down(4)], /^Data lost/],
+  ])('%s', (_case, nodes, summary) => {
+    expect(verdict(nodes).summary).toMatch(summary);
+  });
+});
