@@ -46,7 +46,10 @@ export const adminDisks = operation('AdminDisks', {
       65_535,
       object({
         disk: integer([1, 65_535], 'A disk that is draining or read-only.'),
-        complete: flag('The other disks have all of its shards, so it can be removed.'),
+        complete: flag('The other disks have all of its shards.'),
+        holds_metadata: flag(
+          'With `complete`: its file system has the data directory or the metadata, and must stay mounted.',
+        ).optional(),
         moved_shards: counter('Shards copied since the node started.'),
         moved_bytes: counter('Bytes of the shards copied since the node started.'),
         left_bytes: counter('Bytes that remain to be copied.'),

@@ -19,6 +19,7 @@ import { within, type Clock } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { systemFiles } from '../../base/platform/files.ts';
+import { ifExists } from '../../base/platform/if-exists.ts';
 import type { Disk } from './disk.ts';
 import { checkCandidate, refusal, type Candidate } from './disk-candidate.ts';
 import { ofKind, requiredKind } from './disk-kinds.ts';
@@ -55,12 +56,31 @@ export class DiskAdmin {
     const outcome =
       action === undefined ? { warnings: [] } : await this.#changes.run(() => this.#change(request));
     if (action !== undefined) this.#logger.info('the disks were changed', { ...request, ...outcome });
+    const moves = await this.#moves();
     return {
       node_id: String(self),
       ...outcome,
       ...disksStatus(this.#node),
-      moves: movesOf(this.#node),
+      moves,
     };
+  }
+
+  async #moves(): Promise<ReplyOf<'AdminDisks'>['moves']> {
+    const moves = movesOf(this.#node);
+    const devices = moves.some(({ complete }) => complete) ? await this.#metadataDevices() : [];
+    const holders = this.#node.all.filter(({ device }) => devices.includes(device));
+    return moves.map((move) =>
+      move.complete && holders.some(({ id }) => id === move.disk) ? { ...move, holds_metadata: true } : move,
+    );
+  }
+
+  /** The file systems that the node needs even if they hold no shards. */
+  async #metadataDevices(): Promise<readonly (string | undefined)[]> {
+    const { path, metadata } = this.#node.directory;
+    const identities = await Promise.all(
+      [path, metadata].map((one) => ifExists(systemFiles.identityOf(one))),
+    );
+    return identities.flatMap((identity) => (identity === undefined ? [] : deviceOf(identity)));
   }
 
   /** Adds the directory that the configuration names, once. An operator may remove it afterwards. */
@@ -221,6 +241,7 @@ export class DiskAdmin {
 
   async #remove(disk: Disk, force: boolean): Promise<Outcome> {
     const node = this.#node;
+    const mustStay = (await this.#metadataDevices()).includes(disk.device) ? [metadataWarning(disk)] : [];
     this.#requireEnoughWithout(disk);
     const isEmpty = isEmptied(disk, node);
     if (!isEmpty && !force) throw notEmpty(disk, this.#nodeId);
@@ -234,7 +255,7 @@ export class DiskAdmin {
       disk.entry = { ...disk.entry, state };
       throw error;
     }
-    return { disk: disk.id, warnings: isEmpty ? [] : await this.#afterLoss(disk) };
+    return { disk: disk.id, warnings: [...(isEmpty ? [] : await this.#afterLoss(disk)), ...mustStay] };
   }
 
   async #replace(disk: Disk, path: string, force: boolean): Promise<Outcome> {
@@ -412,7 +433,8 @@ function rejectUnusedFields({ action, node, disk, path, force, kind }: Request):
 }
 
 function notEmpty(disk: Disk, node: number): S3Error {
-  const force = 'use --force to have repair rebuild its shards from the others';
+  const force =
+    'use --force to give up its shards. Repair rebuilds only those whose objects have enough others';
   if (disk.totals === undefined)
     return refusal(`disk ${disk.id} has failed and may hold shards`, `Mount it, or ${force}`);
   const first =
@@ -427,6 +449,10 @@ function notEmpty(disk: Disk, node: number): S3Error {
 
 function toleranceWarning({ id }: Disk, reason: string): string {
   return `Without disk ${id}, ${reason}, and the drain may not end. Add a disk to this node, or cancel the drain by adding this disk again.`;
+}
+
+function metadataWarning({ id }: Disk): string {
+  return `Do not unmount or wipe disk ${id}: its file system still holds the data directory or the metadata of this node.`;
 }
 
 function lossWarning({ id }: Disk): string {

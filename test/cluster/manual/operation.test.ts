@@ -128,7 +128,7 @@ test('Add and remove disks', async () => {
   await addDisks('ssd', [3, 4, 5]);
   await addDisks('hdd', [6, 7, 8, 9, 10, 11]);
   await run(centre, blocks.take('disks.md', 'Remove or replace a disk'));
-  await until(async () => (await run(centre, 'predastore disk list')).includes('can be removed'), WAIT_MS);
+  await until(async () => (await run(centre, 'predastore disk list')).includes('all of its shards'), WAIT_MS);
   await follow(centre, 'disks.md', 'Remove or replace a disk');
   expect(await run(centre, 'predastore disk list')).not.toContain('disk2');
 });

@@ -140,6 +140,8 @@ function describeSpace(space: Pick<Reply, 'capacity_bytes' | 'used_bytes' | 'fre
 }
 
 function describeMove(move: Reply['moves'][number]): string {
+  if (move.holds_metadata === true)
+    return 'The other disks have all of its shards, but it must stay mounted: its file system holds the data directory or the metadata.';
   if (move.complete) return 'The other disks have all of its shards, so it can be removed.';
   const copied = `Copied ${move.moved_shards} shards (${bytesText(move.moved_bytes)}); ${bytesText(move.left_bytes)} remain`;
   const { eta_seconds: seconds } = move;

@@ -199,6 +199,15 @@ test.each([
   expect((await load(node.store, key))?.toString()).toBe(content);
 });
 
+test('a drained disk that shares its file system with the metadata must stay mounted', async () => {
+  await node.start(2);
+  await node.ask({ action: 'drain', disk: '1' });
+  await until(async () => (await node.ask({})).moves[0]?.complete === true);
+  expect((await node.ask({})).moves).toMatchObject([{ disk: 1, holds_metadata: true }]);
+  const { warnings } = await node.ask({ action: 'remove', disk: '1' });
+  expect(warnings).toEqual([expect.stringContaining('Do not unmount or wipe disk 1')]);
+});
+
 test('a drain waits for a write that began before it', async () => {
   await node.start();
   const key = keyOf(1);
