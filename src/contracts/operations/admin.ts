@@ -405,7 +405,7 @@ export const adminMaintenance = operation('AdminMaintenance', {
         running: flag('A pass is running.'),
         shards: counter('Shards read in this pass, or the last one.'),
         shards_in_store: counter('Shards of this node.'),
-        damaged: counter('Corrupt shards among those read, and corrupt metadata mirrors.'),
+        damaged: counter('Corrupt shards among those read, and corrupt metadata mirrors and backups.'),
         bytes_per_second: number([0, 9007199254740991], 'Read rate.'),
         started: text(64, 'When the pass began. ISO 8601; empty: never.'),
         completed: text(64, 'When the last pass ended. ISO 8601; empty: never.'),
@@ -427,7 +427,7 @@ export const adminMaintenance = operation('AdminMaintenance', {
     copies: object(
       {
         running: flag('A backup is running.'),
-        kept: counter('Backups kept.'),
+        kept: counter('Backups kept, without those that were found damaged.'),
         newest: text(64, 'Time of the newest backup, ISO 8601; empty if none.'),
         applied: counter('Last metadata sequence in the newest backup.'),
         records: counter('Records in the newest.'),

@@ -77,7 +77,8 @@ export class Maintenance {
       if (this.losses?.has(write) !== true) this.#tasks.repair.wake();
     };
     this.#sweep = new RepairSweep(context, this.#repairer, { stopping, workers });
-    this.#scrub = new Scrub(context, this.#repairer, { limits: plan.scrub, stopping });
+    const scrubBackups = (): Promise<number> => this.#scrubBackups();
+    this.#scrub = new Scrub(context, this.#repairer, { limits: plan.scrub, stopping, scrubBackups });
     this.#orphans = new Orphans(context, { graceMs: plan.orphans.graceMs, stopping });
     const { deletionsPerSecondMax } = plan.lifecycle;
     const lifecycleLimits = { calendar: calendarOf(plan.lifecycle), deletionsPerSecondMax, stopping };
@@ -142,6 +143,14 @@ export class Maintenance {
       this.#counting.stop(),
       ...TASKS.map((task) => this.#tasks[task].stop()),
     ]);
+  }
+
+  async #scrubBackups(): Promise<number> {
+    if (this.#copies === undefined) return 0;
+    const { newestMs } = this.#copies.report;
+    const damaged = await this.#copies.scrub(this.#stopping.signal);
+    if (this.#copies.report.newestMs < newestMs) this.#tasks.copies.wake();
+    return damaged;
   }
 
   async #sweepAndCountLosses(): Promise<void> {

@@ -5,8 +5,11 @@
 // before they would take the metadata's room. Nodes back up at different times: their first backups are
 // spread over several minutes, and each later one is timed from the previous. A failed backup is retried
 // within RETRY_MS, and `predastore_metadata_copy_failing` is 1 until one succeeds.
+//
+// A backup that cannot be read does not count as kept. Its file stays until it is pruned, because the error
+// may pass.
 
-import { messageOf } from '../../base/core/errors.ts';
+import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { isFutureStamp } from '../../base/core/time-stamps.ts';
@@ -14,6 +17,7 @@ import { VERSION_5 } from '../../contracts/cluster-version.ts';
 import type { HistoryState } from '../../metadata/recovery/history-order.ts';
 import type { DeletionGate } from '../deletion-gate.ts';
 import { BackupDirectory, isIncluded, type BackupFile } from '../recovery/backup-directory.ts';
+import { readBackup } from '../recovery/backup-format.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Files } from '../../base/platform/files.ts';
 import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts';
@@ -42,7 +46,7 @@ export interface BackupSources extends Pick<Runtime, 'clock' | 'logger' | 'metri
 
 export interface BackupReport {
   readonly running: boolean;
-  /** The number of existing backups. */
+  /** The number of existing backups, without those that were found damaged. */
   readonly kept: number;
   /** When the newest backup was made; 0 if there is none. */
   readonly newestMs: number;
@@ -60,6 +64,7 @@ const FIRST_AFTER_MS = 60_000;
 /** The first backups of all nodes are spread over this period. */
 const FIRST_SPREAD_MS = 10 * 60_000;
 const RETRY_MS = 10 * 60_000;
+const PACED_BYTES = 64 * 1024;
 
 export class MetadataBackups {
   readonly #sources: BackupSources;
@@ -70,6 +75,8 @@ export class MetadataBackups {
   readonly #failures: CounterMetric;
   /** When the next backup is due, on the monotonic clock. */
   #dueMs = -Infinity;
+  /** The paths of the damaged backups. Undefined until this process has read the backups. */
+  #damaged: ReadonlySet<string> | undefined;
   #report: BackupReport = {
     running: false,
     kept: 0,
@@ -110,9 +117,8 @@ export class MetadataBackups {
 
   /** A backup of another history, or with a date in the future, does not delay the next one. */
   async #resume(): Promise<void> {
-    const { clock, metadata } = this.#sources;
-    const { point } = metadata.lineage;
-    const current = point && { stream: point.stream, applied: point.position };
+    const { clock } = this.#sources;
+    const current = this.#current;
     const copies = await this.#backupDirectory.copies(current);
     this.#see(copies);
     const [newest] = copies;
@@ -120,6 +126,11 @@ export class MetadataBackups {
     if (isFutureStamp(newest.takenMs, clock.nowMs())) return;
     const ageMs = Math.max(0, clock.nowMs() - newest.takenMs);
     this.#dueMs = clock.monotonicMs() + this.#limits.intervalMs - ageMs;
+  }
+
+  get #current(): HistoryState | undefined {
+    const { point } = this.#sources.metadata.lineage;
+    return point && { stream: point.stream, applied: point.position };
   }
 
   get report(): BackupReport {
@@ -145,12 +156,52 @@ export class MetadataBackups {
     this.#report = { ...this.#report, running: true };
     try {
       await this.#copy(stopping);
+      if (this.#damaged === undefined) await this.#readAll(stopping);
       this.#report = { ...this.#report, held: '' };
       this.#gauges.failing.set(0);
     } catch (error) {
       if (!stopping.aborted) this.#fail(messageOf(error));
     } finally {
       this.#report = { ...this.#report, running: false };
+    }
+  }
+
+  /** Reads every backup, and returns the number of damaged ones. */
+  async scrub(stopping: AbortSignal): Promise<number> {
+    try {
+      await this.#readAll(stopping);
+    } catch (error) {
+      if (!stopping.aborted) this.#fail(messageOf(error));
+    }
+    return this.#damaged?.size ?? 0;
+  }
+
+  async #readAll(stopping: AbortSignal): Promise<void> {
+    const problems = new Map<string, string | undefined>();
+    for (const { path } of await this.#backupDirectory.copies())
+      problems.set(path, await this.#problemOf(path, stopping));
+    // A backup that was pruned meanwhile is not damaged.
+    const copies = await this.#backupDirectory.copies(this.#current);
+    this.#damaged = new Set(copies.flatMap(({ path }) => (problems.get(path) === undefined ? [] : path)));
+    for (const path of this.#damaged)
+      this.#sources.logger.error('a metadata backup is damaged', { reason: problems.get(path) });
+    this.#see(copies);
+  }
+
+  async #problemOf(path: string, stopping: AbortSignal): Promise<string | undefined> {
+    let bytes = 0;
+    try {
+      for await (const item of readBackup(path)) {
+        stopping.throwIfAborted();
+        if (item.kind === 'record') bytes += item.subject.length + item.payload.length;
+        if (bytes < PACED_BYTES) continue;
+        await this.#pace.take(bytes, stopping);
+        bytes = 0;
+      }
+      return undefined;
+    } catch (error) {
+      if (errorCodeOf(error) !== 'metadata-corrupt') throw error;
+      return messageOf(error);
     }
   }
 
@@ -191,7 +242,8 @@ export class MetadataBackups {
     });
   }
 
-  #see(copies: readonly BackupFile[]): void {
+  #see(files: readonly BackupFile[]): void {
+    const copies = files.filter(({ path }) => this.#damaged?.has(path) !== true);
     const [newest] = copies;
     const { takenMs: newestMs = 0, applied = 0, records = 0 } = newest ?? {};
     this.#report = { ...this.#report, kept: copies.length, newestMs, applied, records };

@@ -1,5 +1,5 @@
 // Reads every shard of this node once in each period and authenticates every fragment. Each pass also
-// verifies the metadata view and its mirrors.
+// verifies the metadata view, its mirrors and its backups.
 //
 // Scrubbing detects silent corruption in rarely read data while enough intact shards remain to repair it.
 //
@@ -38,6 +38,13 @@ export interface ScrubLimits {
   readonly bytesPerSecondMax: number;
 }
 
+interface ScrubOptions {
+  readonly limits: ScrubLimits;
+  readonly stopping: AbortSignal;
+  /** Resolves with the number of damaged metadata backups. */
+  readonly scrubBackups?: () => Promise<number>;
+}
+
 export interface ScrubReport extends ScrubCheckpoint {
   readonly running: boolean;
   readonly shardsInStore: number;
@@ -49,6 +56,7 @@ export class Scrub {
   readonly #repairer: ShardRepairer;
   readonly #limits: ScrubLimits;
   readonly #stopping: AbortSignal;
+  readonly #scrubBackups: ScrubOptions['scrubBackups'];
   readonly #pace: Throttle;
   readonly #bytes: CounterMetric;
   readonly #damaged: CounterMetric;
@@ -62,16 +70,13 @@ export class Scrub {
   /** An operator has requested a pass that has not begun yet. */
   #isRequested = false;
 
-  constructor(
-    context: MaintenanceContext,
-    repairer: ShardRepairer,
-    options: { readonly limits: ScrubLimits; readonly stopping: AbortSignal },
-  ) {
+  constructor(context: MaintenanceContext, repairer: ShardRepairer, options: ScrubOptions) {
     const { metrics, clock, state } = context;
     this.#context = context;
     this.#repairer = repairer;
     this.#limits = options.limits;
     this.#stopping = options.stopping;
+    this.#scrubBackups = options.scrubBackups;
     this.#pace = new Throttle(clock, options.limits.bytesPerSecondMax);
     this.#note = state.notes.scrub;
     this.#bytes = metrics.counter(
@@ -80,7 +85,7 @@ export class Scrub {
     );
     this.#damaged = metrics.counter(
       'predastore_scrub_damaged_total',
-      'Shards and metadata mirrors that scrubbing found damaged',
+      'Shards, metadata mirrors and backups that scrubbing found damaged',
     );
     this.#completed = metrics.gauge(
       'predastore_scrub_completed_seconds',
@@ -140,6 +145,7 @@ export class Scrub {
       keys = await this.#nextKeys();
     }
     if (!this.#isOver) await this.#scrubMirrors();
+    if (!this.#isOver) this.#addDamaged((await this.#scrubBackups?.()) ?? 0);
     if (this.#isOver) return;
     this.#isExpedited = false;
     this.#note = { ...this.#note, after: '', completedMs: clock.nowMs() };
@@ -160,7 +166,10 @@ export class Scrub {
   }
 
   async #scrubMirrors(): Promise<void> {
-    const damaged = (await this.#context.scrubMirrors?.(this.#stopping)) ?? 0;
+    this.#addDamaged((await this.#context.scrubMirrors?.(this.#stopping)) ?? 0);
+  }
+
+  #addDamaged(damaged: number): void {
     this.#damaged.add(damaged);
     this.#note = { ...this.#note, damaged: this.#note.damaged + damaged };
   }

@@ -447,3 +447,19 @@ test('corruption that a compaction finds is reported as damage of the view', asy
   await expect(compactView()).rejects.toMatchObject({ code: 'metadata-corrupt' });
   expect(view.damage).toBeDefined();
 });
+
+test('a truncated or deleted backup does not count as kept, also after a restart', async () => {
+  for (let n = 0; n < 2; n += 1) await backUp();
+  const [newest, oldest] = await new BackupDirectory(copies, systemFiles).copies();
+  const backups = await duty();
+  expect([await backups.scrub(going), backups.report.kept]).toEqual([0, 2]);
+  await writeFile(newest.path, (await readFile(newest.path)).subarray(0, -20));
+  expect(await backups.scrub(going)).toBe(1);
+  expect(backups.report).toMatchObject({ kept: 1, applied: oldest.applied });
+  await rm(oldest.path);
+  await backups.scrub(going);
+  expect(backups.report).toMatchObject({ kept: 0, newestMs: 0 });
+  const restarted = await duty();
+  await restarted.pass(going);
+  expect([restarted.report.kept, (await readdir(copies)).length]).toEqual([1, 2]);
+});
