@@ -104,19 +104,6 @@ export function shardStateOf(
 }
 
 /**
- * How many shards of one object the running nodes may lack. Each node that has lost its own counts. All nodes
- * share the rebuild of a removed node and of writes that missed one, so that work counts once, and only beside
- * another fault. Shards that wait for room do not count, because the count of unreadable objects covers them.
- */
-export function lackingNodesOf(nodes: readonly NodeObservation[], isAnyDown: boolean): number {
-  const lacking = nodes.filter(
-    ({ status }) => (status?.shards_missing ?? 0) > (status?.shards_without_room ?? 0),
-  );
-  const losers = lacking.filter(({ work }) => typeof work === 'object' && work.repair.sweep_lost > 0).length;
-  return losers + Number(lacking.length > losers && (isAnyDown || losers > 0));
-}
-
-/**
  * Delays the verdict until a sweep has found no shard on a removed node or in a crowded place. It is not
  * enough that each node has taken its own: a move that commits after a node's sweep can make another shard
  * due on that node. Every sweep covers the whole cluster, so one is enough. Empty while a node reports work.

@@ -17,8 +17,8 @@ import { fullStorageFaultsOf, lowSpaceOf, refusedShardsOf, unusableSpaceOf } fro
 import { nodeFindingsOf } from './node-findings.ts';
 import { counted, MEMBERS_CHANGING, nodeList, REPLICA_BEHIND } from './phrases.ts';
 import { reachabilityOf, type Reachability } from './reachability.ts';
-import { lackingNodesOf, serviceFaultsOf, shardStateOf, unconfirmedMovesOf } from './shard-state.ts';
-import type { NodeObservation } from './shard-state.ts';
+import { shardOutageOf } from './shard-outage.ts';
+import { serviceFaultsOf, shardStateOf, unconfirmedMovesOf, type NodeObservation } from './shard-state.ts';
 import { laggingReplica, slownessOf, tooSlow } from './slow-nodes.ts';
 import { reencodingFindingsOf, replicationFindingsOf, taskFindingsOf } from './task-findings.ts';
 import { webhookFindingsOf, type Webhooks } from './task-findings.ts';
@@ -255,24 +255,7 @@ function outageOf(
   if (statuses.every(({ state }) => state === 'Fenced' || state === 'Unavailable')) return NO_LEADER;
   if (statuses.every((status) => status.commit_problem !== undefined))
     return 'Unavailable: the metadata stores no changes. Check the disks of its NATS servers.';
-  if (parity === undefined) return undefined;
-  const down = holders.filter(({ status }) => status === undefined).length + withoutShards;
-  if (down <= parity) return uncountedOutageOf(statuses, holders, { down, tolerated: parity });
-  const away = `${counted(down, 'node')} ${withoutShards === 0 ? 'down' : 'down or unreachable'}`;
-  return `Unavailable: some objects may be unreadable with ${away}.`;
-}
-
-/** The nodes count unreadable objects only after a sweep, which lasts as long as the rebuild. */
-function uncountedOutageOf(
-  statuses: readonly Status[],
-  holders: readonly NodeObservation[],
-  { down, tolerated }: { readonly down: number; readonly tolerated: number },
-): string | undefined {
-  if (statuses.some((one) => (one.lost_objects ?? one.unavailable_objects) !== undefined)) return undefined;
-  // A node that runs has usually lost one disk, which holds at most one shard of an object.
-  const covered = down > 0 ? tolerated : (lowest(statuses.map((one) => one.lowest_parity)) ?? tolerated);
-  if (down + lackingNodesOf(holders, down > 0) <= covered) return undefined;
-  return 'Unavailable: some objects may be unreadable, because more nodes are down or lack shards than the parity covers.';
+  return parity === undefined ? undefined : shardOutageOf(holders, parity, withoutShards);
 }
 
 function stateOf(verdict: {

@@ -56,7 +56,7 @@ export class Scrub {
   readonly #repairer: ShardRepairer;
   readonly #limits: ScrubLimits;
   readonly #stopping: AbortSignal;
-  readonly #scrubBackups: ScrubOptions['scrubBackups'];
+  readonly #scrubBackups: () => Promise<number>;
   readonly #pace: Throttle;
   readonly #bytes: CounterMetric;
   readonly #damaged: CounterMetric;
@@ -76,7 +76,7 @@ export class Scrub {
     this.#repairer = repairer;
     this.#limits = options.limits;
     this.#stopping = options.stopping;
-    this.#scrubBackups = options.scrubBackups;
+    this.#scrubBackups = options.scrubBackups ?? (() => Promise.resolve(0));
     this.#pace = new Throttle(clock, options.limits.bytesPerSecondMax);
     this.#note = state.notes.scrub;
     this.#bytes = metrics.counter(
@@ -145,7 +145,7 @@ export class Scrub {
       keys = await this.#nextKeys();
     }
     if (!this.#isOver) await this.#scrubMirrors();
-    if (!this.#isOver) this.#addDamaged((await this.#scrubBackups?.()) ?? 0);
+    if (!this.#isOver) this.#addDamaged(await this.#scrubBackups());
     if (this.#isOver) return;
     this.#isExpedited = false;
     this.#note = { ...this.#note, after: '', completedMs: clock.nowMs() };
