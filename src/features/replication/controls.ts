@@ -47,7 +47,7 @@ export interface Scope {
   readonly bucket?: string;
   /** Replicas are sent even to the bucket that they came from. */
   readonly refill?: boolean;
-  /** The site was recovered, so it may lack even the versions that came from it. */
+  /** The site may have been recovered, so it may lack even the versions that came from it. */
   readonly recovered?: boolean;
 }
 

@@ -32,6 +32,7 @@ import {
   isNullVersionThere,
   isOvertaken,
   isReplaced,
+  keepsLongerRetention,
   wouldHideNullVersion,
   WORTH_ASKING_BYTES,
 } from './find-copy.ts';
@@ -48,6 +49,7 @@ import { sendChanges } from './send-changes.ts';
 import { sendParts } from './send-parts.ts';
 import {
   copyAt,
+  isDelivered,
   isRecordedAsComplete,
   type AddressedVersion,
   type CopyParts,
@@ -57,6 +59,7 @@ import {
 const REASON_LENGTH_MAX = 64;
 const SKIPPED = { kind: 'skipped' } as const;
 const NEEDS_UPGRADE: SiteRefusal = { kind: 'refused', status: 409, reason: 'DestinationNeedsUpgrade' };
+const LONGER_RETENTION: SiteRefusal = { kind: 'refused', status: 409, reason: 'DestinationRetainsLonger' };
 /** The empty name keeps nodes of earlier releases from sending the version when they verify copies. */
 const SUPERSEDED: CopyRecord = { state: 'SKIPPED', reason: 'Superseded', version: '' };
 const UNKNOWN_ORIGIN: CopyRecord = { state: 'SKIPPED', reason: 'UnknownOrigin' };
@@ -83,6 +86,9 @@ export async function copyVersion(
   const isOrigin = await isOriginOf(version);
   if (isOrigin === 'yes' || (await hasCopy(parts, version)))
     return updateCopy(parts, version, isOrigin !== 'no');
+  // Only a disabled ACL was to be sent, which must not undo a deletion at the destination.
+  if (isDelivered(version) && version.isVerified !== true)
+    return skip(parts, version, completed(version, nameOf(version.copy)));
   return (await withhold(parts, version, isOrigin === 'unknown')) ?? createCopy(parts, version, signal);
 }
 
@@ -215,8 +221,10 @@ async function sendUnlessReplaced(
   outdated: OutdatedProperties,
 ): Promise<SiteRefusal | undefined> {
   const replaced = outdated.names.length === 0 || (await isReplaced(version));
-  if (replaced === false) return sendProperties(parts, version, nameOf(version.copy), outdated);
-  return replaced === true ? undefined : replaced;
+  if (replaced !== false) return replaced === true ? undefined : replaced;
+  const refusal = await sendProperties(parts, version, nameOf(version.copy), outdated);
+  if (refusal !== undefined || !outdated.names.includes('retention')) return refusal;
+  return (await keepsLongerRetention(parts, version)) ? LONGER_RETENTION : undefined;
 }
 
 function completed({ bucket, record }: AddressedVersion, name: CopyName): CopyRecord {

@@ -33,6 +33,8 @@ export class DestinationWatch {
   /** By bucket id. They stay when the rules of the bucket are deleted. */
   readonly #destinations = new Map<string, readonly string[]>();
 
+  /** By bucket id: the rules in force at the last check. */
+  readonly #checkedRules = new Map<string, string>();
   readonly #known: KnownDestinations;
   readonly #descriptions = new WeakMap<RemoteSite, Destinations>();
   /** The confirmations in progress. */
@@ -46,6 +48,7 @@ export class DestinationWatch {
     this.#known = new KnownDestinations({
       values: parts.values,
       mayStore: () => parts.controls.mayStoreProgress,
+      rulesOf: (bucket) => this.#rulesOf(bucket),
       places: () =>
         (this.#places ??= this.#sites.flatMap(({ config: site }) =>
           [...this.#targetsAt(site.name)].map((target) => ({ ...target, site })),
@@ -106,25 +109,46 @@ export class DestinationWatch {
   }
 
   #note(place: Place, destination: Destination): Promise<void> {
-    return this.#known.note(place, destination, async (change) => {
+    return this.#known.note(place, destination, async () => {
       const scope = { site: place.site.name, bucket: place.bucket.name };
-      await this.#parts.controls.verify(change === 'recovered' ? { ...scope, recovered: true } : scope);
+      await this.#parts.controls.verify({ ...scope, recovered: true });
       this.#parts.logger.warn('a destination was deleted, replaced or recovered, so it is verified', scope);
     });
   }
 
   /** `buckets` are all that exist. Returns true if a verification was requested. */
   async check(sites: readonly RemoteSite[], buckets: readonly BucketRecord[]): Promise<boolean> {
-    const requested: boolean[] = [];
     this.#buckets = buckets;
     this.#sites = sites;
     this.#places = undefined;
+    const requested = [await this.#checkRulesInForce()];
     for (const site of sites) if (!this.#checkedSites.has(site)) requested.push(await this.#checkSite(site));
     for (const bucket of buckets)
       if (bucket.settings?.replication !== undefined) requested.push(await this.#checkRules(bucket));
     const ids = new Set(buckets.map(({ id }) => id));
-    for (const id of this.#destinations.keys()) if (!ids.has(id)) this.#destinations.delete(id);
+    for (const byBucket of [this.#destinations, this.#checkedRules])
+      for (const id of byBucket.keys()) if (!ids.has(id)) byBucket.delete(id);
     return requested.includes(true);
+  }
+
+  #rulesOf(bucket: BucketRecord): string {
+    const rules = bucket.settings?.replication?.Rules ?? [];
+    const { sites } = this.#parts;
+    return JSON.stringify(
+      rules.filter((rule) => rule.Status === 'Enabled' && sites.route(bucket, rule).kind === 'allowed'),
+    );
+  }
+
+  async #checkRulesInForce(): Promise<boolean> {
+    const changed = this.#buckets.filter((it) => this.#checkedRules.get(it.id) !== this.#rulesOf(it));
+    const rules = changed.map((bucket) => [bucket.id, this.#rulesOf(bucket)] as const);
+    let isRequested = false;
+    await this.#known.noteRules(changed, async ({ name }) => {
+      await this.#parts.controls.verify({ bucket: name, recovered: true });
+      isRequested = true;
+    });
+    for (const [id, text] of rules) this.#checkedRules.set(id, text);
+    return isRequested;
   }
 
   async #checkSite(site: RemoteSite): Promise<boolean> {

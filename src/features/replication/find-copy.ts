@@ -2,6 +2,7 @@
 
 import { isLaterVersion, NULL_VERSION } from '../../base/core/ids.ts';
 import { versionsOfKey } from '../../objects/read/find-record.ts';
+import { hasExpired } from './outdated-properties.ts';
 import type { SiteAnswer, SiteRefusal } from './remote-site.ts';
 import { copyAt, type AddressedVersion, type CopyParts, type VersionToCopy } from './version-to-copy.ts';
 
@@ -18,7 +19,9 @@ export async function hasCopy(
   const { record, copy, destination, isCurrent } = version;
   if (copy?.version === undefined) {
     const isNew = copy === undefined && record.replication === 'PENDING';
-    return isNew && record.size < WORTH_ASKING_BYTES ? false : hasVersion(version, record.versionId);
+    if (isNew && record.size < WORTH_ASKING_BYTES) return false;
+    if (await hasVersion(version, record.versionId)) return true;
+    return version.isRefill === true && (await isNullVersionThere(version)) === true;
   }
   // An earlier release sent this version as if a client had written it.
   if (destination.store !== 'other') return copy.version !== '' && hasVersion(version, copy.version);
@@ -53,6 +56,20 @@ export async function isReplaced(version: AddressedVersion): Promise<boolean | S
   const served = await remote.send({ method: 'HEAD', key });
   if (served.kind === 'refused' && isDenied(served)) return unlessCurrent(version, served);
   return !isCopyOf(served, record, arns);
+}
+
+/**
+ * Another store refuses a retention that has ended, so it may miss that a client has shortened one. Its lock
+ * is not removed, because its own clients may have set it.
+ */
+export async function keepsLongerRetention(
+  parts: Pick<CopyParts, 'clock'>,
+  { destination, remote, key, record, copy }: AddressedVersion,
+): Promise<boolean> {
+  const versionId = copy?.version ?? '';
+  if (destination.store !== 'other' || versionId === '' || !hasExpired(parts, record)) return false;
+  const { headers } = await remote.send({ method: 'HEAD', key, query: { versionId } });
+  return Date.parse(String(headers?.['x-amz-object-lock-retain-until-date'])) > parts.clock.nowMs();
 }
 
 function hasNewerCopy({ arns, newerCopies }: AddressedVersion): boolean {

@@ -14,7 +14,8 @@ import { NO_BUCKET, type Destination, type Target } from './destination.ts';
 
 const KEY_PREFIX = 'replication-destinations.';
 const HASH_LENGTH = 8;
-/** About 3 KiB. The values have room for 10,000 destinations, although they fill unevenly. */
+const ADDRESS_LENGTH = 4;
+/** About 3.3 KiB. The values have room for 10,000 destinations, although they fill unevenly. */
 const ENTRIES_MAX = 78;
 /** Stored for a bucket that gets versions before its identity is known. Any identity differs from it. */
 const UNKNOWN = 'unknown';
@@ -24,13 +25,15 @@ const valueFields = fields({ v: firstVersion, seen: mapOf(text) }, {});
 
 type Seen = Readonly<Record<string, string>>;
 
-/** A destination at a site. With another address of the site, it is another destination. */
+interface Value {
+  readonly seen: Seen;
+  readonly sequence: number;
+}
+
+/** A destination at a site. */
 export interface Place extends Pick<Target, 'bucket' | 'to'> {
   readonly site: Pick<SiteConfig, 'name' | 'endpoint' | 'id'>;
 }
-
-/** `recovered`: it is the same bucket, but its site has rebuilt its metadata. */
-type OnChange = (change: 'replaced' | 'recovered') => Promise<void>;
 
 export interface KnownDestinationsParts {
   readonly values: Pick<KvBucket, 'read' | 'write'>;
@@ -38,6 +41,8 @@ export interface KnownDestinationsParts {
   readonly mayStore: () => boolean;
   /** Those that enabled rules name. The array stays the same while they do not change. */
   readonly places: () => readonly Place[];
+  /** A text that changes with the rules that are in force for the bucket. */
+  readonly rulesOf: (bucket: Place['bucket']) => string;
 }
 
 export class KnownDestinations {
@@ -53,7 +58,7 @@ export class KnownDestinations {
 
   /** Why the stored identity does not prove that a noted `destination` is the same as before. */
   async doubtAbout(place: Place, destination: Destination): Promise<string | undefined> {
-    const known = (await this.#read(place)).seen[nameOf(place)];
+    const known = knownIn((await this.#read(keyOf(place.bucket))).seen, place);
     if (known === undefined) return 'the rules name too many destinations to keep track of them';
     return identityOf(destination) === UNKNOWN && known !== UNKNOWN
       ? `the bucket ${place.to} is no longer listed. The key of the site needs s3:ListAllMyBuckets.`
@@ -61,20 +66,49 @@ export class KnownDestinations {
   }
 
   /** Calls `onChange` before it stores another identity, so that the next leader repeats a failed call. */
-  note(place: Place, destination: Destination, onChange: OnChange): Promise<void> {
+  note(place: Place, destination: Destination, onChange: () => Promise<void>): Promise<void> {
     const identity = identityOf(destination);
     // A verification would fail every version while a new bucket has no versioning yet.
     if (destination.refusal !== undefined && identity !== GONE) return Promise.resolve();
     return this.#changes.run(async () => {
-      const name = nameOf(place);
-      const { seen, sequence } = await this.#read(place);
-      const known = seen[name];
-      const next = isNews(known, identity) ? this.#withRoom({ ...seen, [name]: identity }) : undefined;
-      if (next !== undefined && known !== undefined && !identity.startsWith(known))
-        await onChange(identity.startsWith(known.slice(0, HASH_LENGTH)) ? 'recovered' : 'replaced');
-      const key = keyOf(place);
+      const key = keyOf(place.bucket);
+      const { seen, sequence } = await this.#read(key);
+      const known = knownIn(seen, place);
+      const entry = { [nameOf(place)]: addressOf(place) + identity };
+      let next = isNews(known, identity) ? this.#withRoom({ ...seen, ...entry }) : undefined;
+      if (next !== undefined && known !== undefined && !identity.startsWith(known)) {
+        await onChange();
+        next = this.#withRoom({ ...next, ...this.#rulesEntry(place.bucket) }) ?? next;
+      }
       if (next !== undefined || this.#unstored.has(key)) await this.#write(key, next ?? seen, sequence);
     });
+  }
+
+  /**
+   * A verification corrects only the records that the rules in force select. So `onChange` is called for a
+   * bucket whose destination was once replaced, if its rules have changed since.
+   */
+  noteRules(
+    buckets: readonly Place['bucket'][],
+    onChange: (bucket: Place['bucket']) => Promise<void>,
+  ): Promise<void> {
+    return this.#changes.run(async () => {
+      const values = new Map<string, Value>();
+      for (const bucket of buckets) {
+        const key = keyOf(bucket);
+        const { seen, sequence } = values.get(key) ?? (await this.#read(key));
+        values.set(key, { seen, sequence });
+        const [name, entry] = [shortHash(bucket.id), this.#rulesEntry(bucket)];
+        if (seen[name] === undefined || seen[name] === entry[name]) continue;
+        await onChange(bucket);
+        await this.#write(key, { ...seen, ...entry }, sequence);
+        values.delete(key);
+      }
+    });
+  }
+
+  #rulesEntry(bucket: Place['bucket']): Seen {
+    return { [shortHash(bucket.id)]: shortHash(this.#parts.rulesOf(bucket)) };
   }
 
   async #write(key: string, seen: Seen, expectedSequence: number): Promise<void> {
@@ -93,18 +127,25 @@ export class KnownDestinations {
   #withRoom(seen: Seen): Seen | undefined {
     if (Object.keys(seen).length <= ENTRIES_MAX) return seen;
     const places = this.#parts.places();
-    const names = this.#names.get(places) ?? new Set(places.map(nameOf));
+    const names =
+      this.#names.get(places) ?? new Set(places.flatMap((it) => [nameOf(it), shortHash(it.bucket.id)]));
     this.#names.set(places, names);
     const named = Object.entries(seen).filter(([name]) => names.has(name));
     return named.length <= ENTRIES_MAX ? Object.fromEntries(named) : undefined;
   }
 
-  async #read(place: Place): Promise<{ readonly seen: Seen; readonly sequence: number }> {
-    const key = keyOf(place);
+  async #read(key: string): Promise<Value> {
     const stored = await this.#parts.values.read(key);
     const seen = this.#unstored.get(key) ?? parsed(valueFields, stored?.payload)?.seen ?? {};
     return { seen, sequence: stored?.sequence ?? 0 };
   }
+}
+
+/** The bucket that the site had at another address counts as gone. */
+function knownIn(seen: Seen, place: Place): string | undefined {
+  const entry = seen[nameOf(place)];
+  if (entry === undefined) return undefined;
+  return entry.startsWith(addressOf(place)) ? entry.slice(ADDRESS_LENGTH) : GONE;
 }
 
 function isNews(known: string | undefined, identity: string): boolean {
@@ -119,12 +160,16 @@ function identityOf({ id, createdMs, epoch, refusal }: Destination): string {
   return bucket === undefined ? UNKNOWN : shortHash(bucket) + (epoch === undefined ? '' : shortHash(epoch));
 }
 
-function keyOf({ bucket }: Place): string {
+function keyOf(bucket: Place['bucket']): string {
   return KEY_PREFIX + shortHash(bucket.id).slice(0, 2);
 }
 
-function nameOf({ bucket, to, site: { name, endpoint, id = '' } }: Place): string {
-  return shortHash(bucket.id) + shortHash(`${name} ${endpoint} ${id} ${to}`);
+function nameOf({ bucket, to, site }: Place): string {
+  return shortHash(bucket.id) + shortHash(`${site.name} ${to}`);
+}
+
+function addressOf({ site: { endpoint, id = '' } }: Place): string {
+  return shortHash(`${endpoint} ${id}`).slice(0, ADDRESS_LENGTH);
 }
 
 function shortHash(value: string): string {

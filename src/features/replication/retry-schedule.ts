@@ -194,11 +194,14 @@ export class RetrySchedule {
     this.#requeue(entry, Infinity);
   }
 
-  #requeue({ bucketId, keys, verify }: Entry, keysMax: number): void {
+  #requeue(entry: Entry, keysMax: number): void {
+    const { bucketId, keys, verify } = entry;
     for (const key of [...keys].slice(0, keysMax)) {
       keys.delete(key);
       this.#parts.requeue({ bucketId, key, origin: 'scan', verify });
     }
+    // A key that still needs its verification says so when it fails again.
+    if (!isWaiting(entry)) entry.verify = false;
   }
 
   #entries(): readonly Entry[] {

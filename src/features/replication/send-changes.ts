@@ -24,11 +24,12 @@ export interface ChangedVersion {
 type Request = Parameters<RemoteBucket['send']>[0];
 type Change = Pick<Request, 'method' | 'query' | 'headers'> & { readonly text?: string };
 
-/** Resolves with the first refusal, or with undefined if all changes were accepted. */
+/** Resolves with the first refusal, if any. A refused change does not keep the others from being sent. */
 export async function sendChanges(
   version: ChangedVersion,
   names: readonly RevisedProperty[],
 ): Promise<SiteRefusal | undefined> {
+  let refusal: SiteRefusal | undefined;
   for (const name of names) {
     const change = changeOf(version, name);
     // An original ACL gets the time of the version, so that it cannot replace a later one.
@@ -38,9 +39,10 @@ export async function sendChanges(
     const hasNoAcls = answer.reason === 'AccessControlListNotSupported';
     const isPrivateAnyway =
       name === 'acl' && version.record.acl === undefined && answer.status === NOT_IMPLEMENTED;
-    if (!hasNoAcls && !isPrivateAnyway) return answer;
+    if (answer.status === 404) return answer;
+    if (!hasNoAcls && !isPrivateAnyway) refusal ??= answer;
   }
-  return undefined;
+  return refusal;
 }
 
 function send(

@@ -22,7 +22,7 @@ import { RetrySchedule, type ScheduledVersion } from './retry-schedule.ts';
 import { SiteScans, type ScanScope } from './site-scans.ts';
 import type { ReplicationSites } from './sites/replication-sites.ts';
 import type { ScanOptions, VersionReader } from './version-reader.ts';
-import type { CopyParts, VersionToCopy } from './version-to-copy.ts';
+import { needsVerification, type CopyParts, type VersionToCopy } from './version-to-copy.ts';
 
 const WORKERS: Readonly<Record<SizeClass, number>> = { small: WORKERS_PER_SHARE + 2, large: 4 };
 /** Each worker of the large size class has at most one multipart upload open. */
@@ -156,7 +156,9 @@ export class SiteReplicator {
   }
 
   #needsWork(bucket: BucketRecord, version: Version, verify: boolean): boolean {
-    return this.#copiesOf(bucket, version, verify).some((copy) => !this.#retries.defers(copy, verify));
+    return this.#copiesOf(bucket, version, verify).some(
+      (copy) => !this.#retries.defers(copy, needsVerification(copy)),
+    );
   }
 
   /** One for each bucket at this site that needs the version, and that the version may be sent to. */
@@ -175,7 +177,8 @@ export class SiteReplicator {
       if (pendingWork === undefined && !(verify && wasAttempted)) return [];
       const route = sites.route(bucket, rule, record);
       if (route.kind !== 'allowed' || route.siteName !== site.config.name) return [];
-      return [{ bucket, key, record, rule, to: route.bucket, pendingWork, isRefill, isRecovered }];
+      const to = route.bucket;
+      return [{ bucket, key, record, rule, to, pendingWork, isVerified: verify, isRefill, isRecovered }];
     });
   }
 
@@ -213,7 +216,10 @@ export class SiteReplicator {
     for (const version of await this.#versionsToCopy(entry)) {
       await this.#parts.bandwidth.begin(this.#signal);
       if (this.#signal.aborted) break;
-      if (incomplete.has(version.to) && !(await this.#acceptsAnyOrder(version))) continue;
+      if (incomplete.has(version.to) && !(await this.#acceptsAnyOrder(version))) {
+        if (needsVerification(version)) this.#retries.keyFailed(entry, 'an older version must be sent first');
+        continue;
+      }
       const wasBucketMissing = missing.has(version.to);
       const outcome = await this.#copyIfDue(sizeClass, entry, { ...version, wasBucketMissing });
       if (outcome === 'deferred') incomplete.add(version.to);
@@ -228,9 +234,10 @@ export class SiteReplicator {
     entry: QueuedKey,
     version: VersionToCopy,
   ): Promise<Outcome | 'moved'> {
-    if (!this.#isStillAllowed(version) || this.#retries.defers(version, entry.verify)) return 'deferred';
+    if (!this.#isStillAllowed(version) || this.#retries.defers(version, needsVerification(version)))
+      return 'deferred';
     if (sizeClass === 'large' || version.pendingWork === 'changes' || !travelsInParts(version.record))
-      return this.#attempt(version, entry.verify);
+      return this.#attempt(version);
     this.#enqueue(entry, 'large');
     return 'moved';
   }
@@ -267,7 +274,7 @@ export class SiteReplicator {
     return bucket !== undefined && this.#parts.sites.route(bucket, rule, record).kind === 'allowed';
   }
 
-  async #attempt(version: VersionToCopy, verify: boolean): Promise<Outcome> {
+  async #attempt(version: VersionToCopy): Promise<Outcome> {
     const source = new SourceMonitor(this.#parts.objects);
     this.#retries.begin(version);
     try {
@@ -282,7 +289,7 @@ export class SiteReplicator {
         this.#beginOutage(failure);
         return 'unreachable';
       }
-      if (this.#retries.failed(version, verify, failure))
+      if (this.#retries.failed(version, needsVerification(version), failure))
         this.#warn('a version cannot be replicated now and will be retried', version, failure.reason);
       return 'deferred';
     }

@@ -41,6 +41,8 @@ export interface VersionToCopy extends ObjectLocator {
   readonly newerCopies: ReadonlySet<string>;
   /** Undefined: nothing is pending, and the copy is to be verified. */
   readonly pendingWork: PendingWork | undefined;
+  /** A verification looks at the version. */
+  readonly isVerified?: boolean;
   /** An operator asked to send replicas even to the bucket that they came from. */
   readonly isRefill?: boolean;
   /** The destination was recovered, so it may have lost the originals of the replicas that are here. */
@@ -69,6 +71,23 @@ export function copyAt(
   arns: readonly string[],
 ): CopyRecord | undefined {
   return arns.map((arn) => copies?.[arn]).find((copy) => copy !== undefined);
+}
+
+/** Whether the record says that the destination has the version, and no client has changed it since. */
+export function isDelivered({ record, rule }: Pick<VersionToCopy, 'record' | 'rule'>): boolean {
+  return (record.copies?.[rule.Destination.Bucket]?.state ?? record.replication) === 'COMPLETED';
+}
+
+/**
+ * A version that is recorded as pending is retried anyway. It must not keep the verification of its site
+ * unfinished, because that holds back lifecycle rules.
+ */
+export function needsVerification(
+  version: Pick<VersionToCopy, 'record' | 'rule' | 'pendingWork' | 'isVerified'>,
+): boolean {
+  const { isVerified, pendingWork, record } = version;
+  const isPending = pendingWork !== undefined && record.replication !== 'REPLICA' && !isDelivered(version);
+  return isVerified === true && !isPending;
 }
 
 /** True only during a verification, because nothing else looks at such a version. */

@@ -1,12 +1,13 @@
 // Handles the operations that read and set the ACLs of buckets and objects.
 
-import { authorizeBucket } from '../access/access.ts';
+import { isDeepStrictEqual } from 'node:util';
+import { accessOf, authorizeBucket } from '../access/access.ts';
 import { onBucket, storeSetting } from '../bucket-settings.ts';
 import { type ServiceParts, resultHandlers } from '../handler.ts';
 import { requireKey } from '../objects/object-headers.ts';
 import { reviseVersion, findVersion } from '../objects/object-version.ts';
 import { versionFieldOf } from '../versioning/version-id.ts';
-import { describeAcl, effectiveAcl, requiredAcl } from './access-lists.ts';
+import { describeAcl, effectiveAcl, requestedAcl, requiredAcl } from './access-lists.ts';
 
 export const aclOperations = (parts: ServiceParts) => ({
   ...onBucket(parts, {
@@ -28,13 +29,19 @@ export const aclOperations = (parts: ServiceParts) => ({
       const action = 's3:PutObjectAcl';
       const bucket = await authorizeBucket(parts, call, request, action);
       const { record } = await findVersion(parts, call, { request, action, bucket });
+      const target = { request, action, bucket, property: 'acl' } as const;
       const owner = record.acl?.owner ?? bucket.account;
-      const acl = requiredAcl(parts, bucket, request, { of: 'object', owner, bucketOwner: bucket.account });
+      const subject = { of: 'object', owner, bucketOwner: bucket.account } as const;
+      // An ACL that another site has replaced must not be in force again when the bucket's ACLs are enabled.
+      const isOutdated =
+        request.ReplicaModified !== undefined &&
+        record.acl !== undefined &&
+        !accessOf(parts, bucket).aclsEnabled &&
+        !isDeepStrictEqual(requestedAcl(parts, request, subject), record.acl);
+      if (isOutdated) return reviseVersion(parts, call, target, ({ acl: _outdated, ...others }) => others);
+      const acl = requiredAcl(parts, bucket, request, subject);
       if (acl === undefined) return versionFieldOf(record, bucket, request.VersionId);
-      return reviseVersion(parts, call, { request, action, bucket, property: 'acl' }, (now) => ({
-        ...now,
-        acl,
-      }));
+      return reviseVersion(parts, call, target, (now) => ({ ...now, acl }));
     },
   }),
 });

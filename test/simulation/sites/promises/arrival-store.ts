@@ -7,6 +7,10 @@ import { errorReply } from './wire.ts';
 
 const textIn = (xml, name) => new RegExp(`<${name}>([^<]*)<`).exec(xml)?.[1];
 const retentionOf = (mode, until) => (mode === undefined ? 'none' : `${mode} ${Date.parse(until)}`);
+const lockOf = ({ retention }) =>
+  retention !== 'none' && {
+    'x-amz-object-lock-retain-until-date': new Date(Number(retention.split(' ')[1])).toISOString(),
+  };
 const document = (root, content) => ({
   status: 200,
   headers: { 'content-type': 'application/xml' },
@@ -111,7 +115,11 @@ export class ArrivalStore {
     if (method === 'HEAD')
       return {
         status: 200,
-        headers: { ...common, 'last-modified': new Date(version.arrivedMs).toUTCString() },
+        headers: {
+          ...common,
+          ...lockOf(version),
+          'last-modified': new Date(version.arrivedMs).toUTCString(),
+        },
       };
     return method === 'GET' ? errorReply(501, 'NotImplemented') : this.#change(version, request);
   }

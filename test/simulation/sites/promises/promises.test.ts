@@ -12,8 +12,10 @@ import { replaceHttp } from './wire.ts';
 const count = Number(process.env['SITE_HISTORIES'] ?? 40);
 const first = Number(process.env['SITE_FIRST_SEED'] ?? 0);
 const only = process.env['FAULTS_SEED'];
-/** In 10377, a discard after a restore meets an object from before versioning. */
-const RARE_SEEDS = [10377];
+const RARE_SEEDS = [
+  10377, // A discard after a restore meets an object from before versioning.
+  20206, // A shortened retention ends before it reaches another store.
+];
 const drawn = Array.from({ length: count }, (_, index) => first + index);
 const seeds = only === undefined ? [...drawn, ...RARE_SEEDS] : [only];
 

@@ -300,7 +300,8 @@ describe('with a replicating node', () => {
     bench.site = { ...bench.site, ...change };
     await bench.start();
     await bench.clock.advance(10_000);
-    expect([bench.received, isCaughtUp(await bench.status())]).toEqual([received, true]);
+    // The new address and the new bucket each start a verification, and this site never finds a copy.
+    expect([[...new Set(bench.received)], isCaughtUp(await bench.status())]).toEqual([received, true]);
   });
 
   test('a refill of one bucket verifies no other', async () => {

@@ -1,0 +1,170 @@
+// Histories of two sites that the random ones draw too rarely, or not at all.
+
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { unfinishedAt } from '../../../../src/features/replication/controls.ts';
+import { isCaughtUp } from '../../../../src/tools/cli/commands/replication.ts';
+import { ReplicationBench } from '../../../support/replication-bench.ts';
+import { SeededChance } from '../../../support/seeded-chance.ts';
+import { ServiceBench } from '../../../support/service-bench.ts';
+import { guideRules } from './guide-rule.ts';
+import { errorReply, replaceHttp, Wire } from './wire.ts';
+import { World } from './world.ts';
+
+// The bench reads files at its first refusal, which would take a varying amount of simulated time.
+beforeAll(() => new ServiceBench().refusal('HeadBucket', { Bucket: 'absent' }));
+afterAll(replaceHttp());
+
+const WITH_LOCK = { ObjectLockEnabledForBucket: true, ObjectOwnership: 'ObjectWriter' };
+const rulesTo = (name, changes) => {
+  const rules = guideRules(name, { isOld: false });
+  return { ...rules, Rules: rules.Rules.map((rule) => ({ ...rule, ...changes })) };
+};
+
+/** Each function waits in simulated time. `prepare` replaces the creation of the first site's bucket. */
+async function twoSites(kind, prepare) {
+  const world = new World(1, kind, { tracesRequests: false });
+  const [edge, centre] = world.sites;
+  const ask = (site, ...request) => world.run(site.ask(...request));
+  const status = (site, request) => world.run(site.replication.status(request));
+  await (prepare?.((...request) => ask(edge, ...request)) ?? ask(edge, 'CreateBucket', WITH_LOCK));
+  await ask(centre, 'CreateBucket', WITH_LOCK);
+  for (const site of world.sources) {
+    await world.run(site.setRules(rulesTo(world.otherThan(site).name)));
+    world.startReplication(site, 0);
+  }
+  await world.clock.advance(10_000);
+  return {
+    ...{ world, edge, centre, ask, status },
+    put: (site, fields) => ask(site, 'PutObject', { Key: 'k', ...fields }, 'hello'),
+    own: (site, ObjectOwnership) =>
+      ask(site, 'PutBucketOwnershipControls', { OwnershipControls: { Rules: [{ ObjectOwnership }] } }),
+    setRules: async (rules) => {
+      await world.run(edge.setRules(rules));
+      await world.clock.advance(20_000);
+    },
+    reinstall: async (site) => {
+      site.restore();
+      await ask(site, 'CreateBucket', WITH_LOCK);
+    },
+    settle: async (site) => {
+      await status(site);
+      await world.clock.advance(30_000);
+      return isCaughtUp(await status(site));
+    },
+    seenAt: async (site) => (await world.run(site.look())).map(({ key, acl }) => `${key} ${acl}`),
+  };
+}
+
+test('a site that moves while no rule names it is verified', async () => {
+  const { world, edge, centre, put, settle, setRules, reinstall, seenAt } = await twoSites('one-way');
+  await put(edge);
+  await settle(edge);
+  await setRules(undefined);
+  await world.run(edge.stopReplication());
+  await reinstall(centre);
+  const moved = { name: 'moved', server: centre.server, answer: (request) => centre.answer(request) };
+  const { endpoint } = new Wire(world.clock, new SeededChance('moved'), moved);
+  edge.startReplication({ name: 'centre', endpoint });
+  await world.clock.advance(20_000);
+  await setRules(rulesTo('centre'));
+  expect([await settle(edge), await seenAt(centre)]).toEqual([true, ['k private']]);
+  await world.stop();
+});
+
+test.each([
+  ['disabled', { Status: 'Disabled' }],
+  ['narrower', { Filter: { Prefix: 'other/' } }],
+])('a verification is repeated if its rule was %s meanwhile', async (_title, changes) => {
+  const { world, edge, centre, put, status, settle, setRules, reinstall, seenAt } = await twoSites('one-way');
+  await put(edge);
+  await settle(edge);
+  await status(edge, { action: 'pause' });
+  await reinstall(centre);
+  await settle(edge);
+  await setRules(rulesTo('centre', changes));
+  await status(edge, { action: 'resume' });
+  await settle(edge);
+  await setRules(rulesTo('centre'));
+  expect([await settle(edge), await seenAt(centre)]).toEqual([true, ['k private']]);
+  await world.stop();
+});
+
+test('an origin that was empty and then restored is asked for its own versions', async () => {
+  const { world, edge, centre, put, settle, seenAt } = await twoSites('two-way');
+  const backup = edge.backUp();
+  await put(edge);
+  await settle(edge);
+  await settle(centre);
+  await world.run(edge.stopReplication());
+  edge.erase();
+  await settle(centre);
+  edge.restore(backup);
+  await settle(centre);
+  expect([await settle(centre), await seenAt(edge)]).toEqual([false, []]);
+  await world.stop();
+});
+
+test('an object stays private that became so while the destination had no ACLs', async () => {
+  const { world, edge, centre, ask, put, own, settle, seenAt } = await twoSites('one-way');
+  await put(edge, { ACL: 'public-read' });
+  await settle(edge);
+  expect(await seenAt(centre)).toEqual(['k public-read']);
+  await own(centre, 'BucketOwnerEnforced');
+  await ask(edge, 'PutObjectAcl', { Key: 'k', ACL: 'private' });
+  await settle(edge);
+  await own(centre, 'ObjectWriter');
+  expect([await settle(edge), await seenAt(centre)]).toEqual([true, ['k private']]);
+  await world.stop();
+});
+
+test('disabling ACLs does not bring back a version that the destination has deleted', async () => {
+  const { world, edge, centre, ask, put, own, settle, seenAt } = await twoSites('one-way');
+  const { VersionId } = await put(edge, { ACL: 'public-read' });
+  await settle(edge);
+  await ask(centre, 'DeleteObject', { Key: 'k', VersionId });
+  await own(edge, 'BucketOwnerEnforced');
+  expect([await settle(edge), await seenAt(centre)]).toEqual([true, []]);
+  await world.stop();
+});
+
+test('a refused retention does not keep a later ACL from the destination', async () => {
+  const { world, edge, centre, ask, put, settle, seenAt } = await twoSites('one-way');
+  await put(edge, { ACL: 'public-read' });
+  await settle(edge);
+  const answer = centre.answer.bind(centre);
+  centre.answer = (request) =>
+    'retention' in request.query ? errorReply(403, 'AccessDenied') : answer(request);
+  const RetainUntilDate = new Date(world.clock.nowMs() + 86_400_000).toISOString();
+  await ask(edge, 'PutObjectRetention', { Key: 'k', Retention: { Mode: 'GOVERNANCE', RetainUntilDate } });
+  await ask(edge, 'PutObjectAcl', { Key: 'k', ACL: 'private' });
+  expect([await settle(edge), await seenAt(centre)]).toEqual([false, ['k private']]);
+  await world.stop();
+});
+
+test('a refill finds an object from before versioning at its origin', async () => {
+  const { world, edge, centre, status, settle, seenAt } = await twoSites('two-way', async (ask) => {
+    await ask('CreateBucket', {});
+    await ask('PutObject', { Key: 'k' }, 'hello');
+    await ask('PutBucketVersioning', { VersioningConfiguration: { Status: 'Enabled' } });
+  });
+  await settle(edge);
+  expect(await seenAt(centre)).toEqual(['k private']);
+  await status(centre, { action: 'verify', refill: { site: 'edge' } });
+  expect([await settle(centre), await seenAt(edge)]).toEqual([true, ['k private']]);
+  await world.stop();
+});
+
+test('an unreadable version does not keep the verification of other buckets unfinished', async () => {
+  const bench = new ReplicationBench();
+  for (const name of ['bad', 'good']) bench.addBucket(name);
+  bench.onRead = async ({ bucket }) => {
+    if (bucket.name === 'bad') throw new Error('unreadable');
+  };
+  await bench.start();
+  for (const name of ['bad', 'good']) await bench.put(name, 'k');
+  await bench.clock.advance(10_000);
+  await bench.controls.request({ action: 'verify' });
+  await bench.clock.advance(120_000);
+  expect(unfinishedAt(await bench.controls.unfinished(), 'far', 'good')).toEqual([]);
+  await bench.stop();
+});
