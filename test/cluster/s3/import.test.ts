@@ -350,6 +350,21 @@ const RULE = { ID: 'old', Status: 'Enabled', Filter: { Prefix: 'tmp/' }, Expirat
     expect(await run(minio, Bucket, '--skip', 'lifecycle')).toMatchObject({ code: 1, left });
   });
 
+  test('keeps a policy deleted, unless the bucket here is a new one or --overwrite asks for it', async () => {
+    const Bucket = 'made-private';
+    await there('CreateBucket', { Bucket });
+    await setPolicy(there, Bucket, allowing(Bucket, ['*']));
+    await run(minio, Bucket);
+    await here('DeleteBucketPolicy', { Bucket });
+    const SettingsKept = [{ Bucket, Setting: 'policy' }];
+    expect(await run(minio, Bucket)).toMatchObject({ code: 0, MadePublic: [], SettingsKept });
+    await setPolicy(there, Bucket, allowing(Bucket, ['a/*']));
+    expect(await run(minio, Bucket)).toMatchObject({ code: 1, MadePublic: [], left: SettingsKept });
+    expect(await run(minio, Bucket, '--overwrite')).toMatchObject({ code: 0, MadePublic: [Bucket] });
+    for (const operation of ['DeleteBucket', 'CreateBucket']) await here(operation, { Bucket });
+    expect(await run(minio, Bucket)).toMatchObject({ code: 0, MadePublic: [Bucket] });
+  });
+
   test('follows keys that XML cannot carry', async () => {
     await there('CreateBucket', { Bucket: 'odd' });
     await expectOddKeysFollowed(minio, 'odd');
@@ -504,7 +519,10 @@ const RULE = { ID: 'old', Status: 'Enabled', Filter: { Prefix: 'tmp/' }, Expirat
   test('follows keys that XML cannot carry, and finds none of the defaults of MinIO', async () => {
     await expectOddKeysFollowed(garage, 'odd-garage');
     const { SourceDefaults, NotChecked } = await run(garage, 'odd-garage');
-    expect([SourceDefaults, NotChecked]).toEqual([{ Differences: [], Commands: [], Unknown: [] }, []]);
+    expect([SourceDefaults, NotChecked]).toEqual([
+      { Differences: [], Commands: [], Unknown: [] },
+      ['accounts'],
+    ]);
   });
 });
 

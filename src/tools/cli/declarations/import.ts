@@ -13,11 +13,11 @@ export const IMPORT = {
     '--config FILE': `configuration of the source, for its buckets, accounts and a key that may read
 them all; without it, the key is AWS_ACCESS_KEY_ID with AWS_SECRET_ACCESS_KEY`,
     '--bucket NAME[:ID]...': 'copy only this bucket, into account ID',
-    '--accounts ID,ID': 'also copy the buckets of these accounts; default: those in [iam] of --config',
+    '--accounts ID,ID': 'also copy the buckets of these accounts; default: all those of --config',
     '--region R': 'region of the source',
     '--from-ca FILE': 'CA certificate of the source, if the system does not trust it',
     '--immutable GLOB...': "keys that the source never overwrites, such as '*/chunks/*'; not read again",
-    '--delete': 'delete imported objects and versions that no longer exist at the source',
+    '--delete': 'delete imported objects and versions that no longer exist at the source, and list others',
     '--overwrite': "prefer the source's object, lock or setting if both sides have changed it",
     '--recheck-tags': 'also compare the tags of objects that were copied before; use it in the last run',
     '--accept BUCKET:ITEM...': `do not fail for a difference that an earlier run listed with this flag;
@@ -29,7 +29,8 @@ versions are still copied, and an outdated policy or lifecycle rule still fails`
     '--state DIR': 'directory for the journal of copied objects',
   },
   details: `It copies bucket settings, versions, delete markers, locks, tags, metadata, times and ETags, and then
-compares both sides. It exits with 1 and a list if it left anything behind, such as SSE-C objects or
+compares both sides. If nothing writes to the source, exit code 0 means that both are equal, apart from
+what the summary lists. It exits with 1 and a list if it left anything behind, such as SSE-C objects or
 notification targets. See docs/guide/migrate-from-minio.md and docs/reference/import.md.`,
   shared: STORE,
 } as const;

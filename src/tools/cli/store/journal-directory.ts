@@ -14,7 +14,7 @@ import { firstOf, isOn, sourcesOf, type Environment, type Flag } from '../s3d-fl
 /** With a dot, so that it is no bucket name, and a volume that holds nothing else counts as empty. */
 const STATE_ON_VOLUME = '.state';
 
-/** Creates the directory. `name` identifies the two stores, and `chosen` is the value of `--state`. */
+/** Creates the directory. `name` identifies the two stores, and `chosen` overrides the default. */
 export async function journalDirectory(
   name: string,
   chosen: string | undefined,

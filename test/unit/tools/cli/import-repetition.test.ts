@@ -41,3 +41,23 @@ test.each([
 ])('the steps of an import with %j', async (given, steps) => {
   expect(await stepsOf(given)).toEqual(steps);
 });
+
+test.each([
+  ['changed', { app: {} }],
+  ['disabled', { app: { status: 'disabled' } }],
+  ['deleted', {}],
+])('an import fails if the cluster does not store a user that was %s at MinIO', async (_, users) => {
+  const earlier = { account: '1', name: 'app', imported_key: 'app', access_key_ids: ['app'] };
+  const askAny = async (operation, request) => {
+    if (operation !== 'AdminImportUser') return { users: [earlier], buckets: [], next: '' };
+    if (!request.dry_run) throw new Error('no quorum');
+    return { name: 'app', outcome: 'updated' };
+  };
+  const applying = applyIdentities(planIdentities(readExport(exportOf({ users })), undefined), {
+    calls: { askAny },
+    report: new IdentityReport(),
+    accepted: new Acceptances([]),
+    bucketsFromMinio: new Map(),
+  });
+  await expect(applying).rejects.toThrow('no quorum');
+});

@@ -1,8 +1,8 @@
 // Copies the settings of one bucket, and reports those that it cannot copy.
 //
 // Invariants:
-//   1. A setting that a user made here is not replaced without --overwrite. The journal tells which
-//      settings are the import's own.
+//   1. A setting that a user made or deleted here is not replaced without --overwrite. The journal tells
+//      which settings are the import's own.
 //   2. No lifecycle rule is enabled while objects are copied or compared, because copies keep their old times
 //      and arrive in any order. The source's rules are written only once both sides are equal.
 //      They wait for --overwrite if this cluster has objects that no import has copied.
@@ -56,7 +56,7 @@ interface Wanted extends Parsed<unknown> {
 
 const BLOCK = 'public-access-block';
 const AWAITS_OBJECTS = 'its rules could delete data, so they wait until all objects are copied';
-const SET_HERE = 'it was set here too, and differs; change it here, or pass --overwrite';
+const SET_HERE = 'it was set or deleted here, and differs; change it here, or pass --overwrite';
 const PUBLIC_HERE =
   "the policy that was set here makes the bucket PUBLIC, and is not based on the source's current one; change it here";
 const OUTDATED =
@@ -227,16 +227,19 @@ export class BucketSettings {
   }
 
   #mayReplace({ setting, value, leftOut }: Wanted, here: unknown, known: Known): boolean {
-    if (here === undefined || setting.isBare?.(here) === true) return true;
     if (digestOf(here) === known?.here || isDeepStrictEqual(here, value)) return true;
+    if (wasNeverSet(setting, here, known)) return true;
     return (
       this.#parts.overwrites && value !== undefined && leftOut === undefined && known?.isComplete !== false
     );
   }
 
-  /** Keeps a setting that a user made here. That is no failure if they replaced the import's result. */
+  /** Keeps what a user set or deleted here. That is no failure if they replaced the import's result. */
   async #keep(wanted: Wanted, known: Known): Promise<void> {
-    if (isFrom(wanted, known) || isEmpty(wanted)) return;
+    if (isFrom(wanted, known) || isEmpty(wanted)) {
+      this.#parts.report.addKeptSetting(this.#bucket, wanted.name);
+      return;
+    }
     // `#checkPolicy` lists a public one.
     if (wanted.name !== 'policy' || !(await this.#isPublic())) await this.#leave(wanted.name, SET_HERE);
   }
@@ -355,6 +358,13 @@ function withoutGrants({ name, setting, value, document }: Wanted, reason: strin
     leftOut: `its Allow statements were left out, because ${reason}`,
   };
   return { name, setting, document, sources: [digestOf([document, reason]), digestOf(parsed)], ...parsed };
+}
+
+/** A setting that an import has written, and that is missing now, was deleted by a user. */
+function wasNeverSet(setting: Setting, here: unknown, known: Known): boolean {
+  const wasWritten = known !== undefined && known.here !== digestOf(undefined);
+  if (here === undefined) return !wasWritten || setting.isPermanent === true;
+  return !wasWritten && setting.isBare?.(here) === true;
 }
 
 function isEmpty({ value, leftOut }: Wanted): boolean {

@@ -11,7 +11,7 @@ import type { ListedEntry } from './listed-entries.ts';
 import { localVersion, type Local } from './local-listing.ts';
 import { sendObject, WHOLE_BYTES_MAX, type Placement, type SenderParts, type Sent } from './send-object.ts';
 import { isChecksumDropped } from './source-checksum.ts';
-import { bodyOf, openObject, type SourceObject } from './source-object.ts';
+import { bodyOf, hasSameHeaders, openObject, type SourceObject } from './source-object.ts';
 import type { Target } from './target.ts';
 
 /** `unchanged`: the object was already copied, and is the version `versionId` here. */
@@ -42,7 +42,8 @@ export async function copyObject(
   const known = knownCopy(journal, target, here);
   if (known === undefined || !(isListedAlike(entry, here) || isUnchanged(parts, known, entry)))
     return copyOrFindEqual(parts, target, entry, { here, known });
-  await journal.note(target.bucket, entry.key, known);
+  // The journal has an outdated ETag if the source replaced the object between the listing and the read.
+  await journal.note(target.bucket, entry.key, { ...known, etag: entry.etag });
   return { kind: 'unchanged', dropsChecksum: known.dropsChecksum === true };
 }
 
@@ -62,11 +63,7 @@ export const MISSING = 'it is missing here, probably written during the import; 
 export const DIFFERS = 'it differs here, probably changed during the import; run the import again';
 
 /** The journal entry applies only if the local object has not been replaced or deleted since. */
-export function knownCopy(
-  journal: Journal,
-  { bucket }: Target,
-  here: Local | undefined,
-): ReturnType<Journal['get']> {
+export function knownCopy(journal: Journal, { bucket }: Target, here: Local | undefined): Copied | undefined {
   if (here === undefined) return undefined;
   const remembered = journal.get(bucket, here.key);
   return remembered && localEtagOf(remembered) === here.etag ? remembered : undefined;
@@ -77,16 +74,17 @@ function isListedAlike({ etag, timeMs }: ListedEntry, here: Local | undefined): 
   return here?.etag === etag && here.timeMs === timeMs;
 }
 
-/** Neither the time nor the ETag suffices alone, because some stores never change one of them. */
+/**
+ * Whether this run's listing shows that the object is the one that was copied. Neither the time nor the ETag
+ * suffices alone, because some stores never change one of them.
+ */
 function isUnchanged(
-  { journal, isImmutable }: CopierParts,
-  known: NonNullable<ReturnType<Journal['get']>>,
+  { isImmutable }: CopierParts,
+  known: Copied,
   { key, sizeBytes, etag, modifiedMs }: ListedEntry,
 ): boolean {
-  if (known.sizeBytes !== sizeBytes) return false;
-  if (isImmutable(key)) return true;
-  if (known.etag !== etag) return false;
-  return modifiedMs === undefined ? journal.isDone(known) : known.modifiedMs === modifiedMs;
+  if (known.sizeBytes !== sizeBytes || known.etag !== etag) return false;
+  return isImmutable(key) || (modifiedMs !== undefined && known.modifiedMs === modifiedMs);
 }
 
 /** What was written here since the listing may be this copy, from an attempt that got no answer. */
@@ -126,7 +124,7 @@ async function copyUnlessEqual(
       const { sizeBytes } = found;
       whole = sizeBytes <= WHOLE_BYTES_MAX ? await collect(bodyOf(found), sizeBytes) : undefined;
       const md5 = await digestOfBody(whole === undefined ? bodyOf(found) : [whole]);
-      if (await hasMd5(target, here, known, md5)) {
+      if (await isEqual(target, found, md5, { here, known })) {
         const dropsChecksum = await lacksChecksum(target, here, found);
         await note({ sizeBytes, md5, localEtag: here.etag, dropsChecksum });
         return { kind: 'unchanged', dropsChecksum };
@@ -167,17 +165,17 @@ export function changedHere(): S3Error {
   return new S3Error('PreconditionFailed', message);
 }
 
-/** Reads the local object only if neither its ETag nor the journal decides. */
-async function hasMd5(
+/** Asks this cluster only for what the journal does not know. `md5` is that of the source's body. */
+async function isEqual(
   { bucket, store }: Target,
-  { key, etag }: Local,
-  known: Copied | undefined,
+  found: SourceObject,
   md5: string,
+  { here: { key, etag }, known }: State & { readonly here: Local },
 ): Promise<boolean> {
-  if (md5 === etag) return true;
-  if (known !== undefined) return md5 === known.md5;
-  const { Body } = await store.getObject({ Bucket: bucket, Key: key, IfMatch: `"${etag}"` });
-  return md5 === (await digestOfBody(Body));
+  if (known !== undefined) return md5 === etag || md5 === known.md5;
+  const object = { Bucket: bucket, Key: key, IfMatch: `"${etag}"` };
+  if (!hasSameHeaders(found, await store.headObject(object))) return false;
+  return md5 === etag || md5 === (await digestOfBody((await store.getObject(object)).Body));
 }
 
 async function lacksChecksum(

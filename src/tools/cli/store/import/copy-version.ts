@@ -125,7 +125,8 @@ function hasSameContent(here: Local, version: SourceVersion): boolean {
   return here.isMarker === version.isMarker && here.etag === version.etag;
 }
 
-function isImported(journal: Journal, target: Target, here: Local): boolean {
+/** Whether the journal has this version, object or delete marker as a copy. */
+export function isImported(journal: Journal, target: Target, here: Local): boolean {
   if (journal.version(target.bucket, here.key, here.versionId)?.localEtag === here.etag) return true;
   // An earlier import copied the key before the bucket had versions.
   return here.versionId === NULL_VERSION && knownCopy(journal, target, here) !== undefined;

@@ -1,20 +1,22 @@
-// Handles the copies and the buckets whose originals the source no longer lists.
+// Handles the objects and the buckets here that the source does not list.
 //
 // Invariants:
 //   1. A copy is deleted only with --delete, after a complete listing, and if it was not overwritten since.
 //   2. MinIO stops listing `data/x` once there is an object or a delete marker `data`. The copies of a key
 //      that MinIO still has are kept.
-//   3. A bucket is never deleted.
+//   3. A bucket is never deleted, nor an object that the journal does not know. Both are reported.
 
 import { messageOf } from '../../../../base/core/errors.ts';
 import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import type { Store } from '../../../../net/client/index.ts';
 import { given } from '../../../../s3/gateway/header-text.ts';
+import { knownCopy } from './copier.ts';
+import { isImported } from './copy-version.ts';
 import { SourceError, stopIfFatal } from './failures.ts';
 import type { ImportReport } from './import-report.ts';
 import type { Journal, Vanished } from './journal.ts';
 import { ITEM, type ListedItems } from './listed-items.ts';
-import { localVersion } from './local-listing.ts';
+import { localEntries, localVersion } from './local-listing.ts';
 import type { S3Source } from './s3-source.ts';
 import type { Target } from './target.ts';
 
@@ -30,6 +32,12 @@ export interface DeletionParts {
 const HIDDEN =
   'MinIO still has this key but hides it from listings, so the copy here stays and may be outdated; ' +
   'see "Hidden keys" in docs/reference/import.md';
+const ONLY_HERE =
+  'the source does not list it, and the journal does not know it: it was written here, or copied by a run ' +
+  'that was interrupted or had another journal. Delete it here if it was deleted at the source';
+const LEFT_OUT =
+  'an earlier run imported this bucket, and the source still has it, but did not list it for this run; ' +
+  'name its account with --accounts, or import it with --bucket';
 
 /** Call it after a complete listing. Resolves with how many copies stay here, without delete markers. */
 export async function handleVanishedCopies(target: Target, parts: DeletionParts): Promise<number> {
@@ -85,14 +93,36 @@ async function listIfHidden(
   return true;
 }
 
-/** `listed`: the buckets that the source has listed in this run. */
-export async function reportDeletedBuckets(
+/** Call it after `handleVanishedCopies`. The journal then has every entry that the source has listed. */
+export async function reportUnknownObjects(
+  target: Target,
+  { journal, report, items, deletes }: DeletionParts,
+): Promise<void> {
+  const { bucket: Bucket, copiesVersions } = target;
+  for await (const here of localEntries(target)) {
+    const VersionId = copiesVersions ? here.versionId : undefined;
+    const isCopy = copiesVersions
+      ? isImported(journal, target, here)
+      : knownCopy(journal, target, here) !== undefined;
+    if (isCopy || journal.hasFailed(Bucket, here.key, VersionId)) continue;
+    report.count('onlyHere');
+    const subject = { Bucket, Key: here.key, ...given({ VersionId }) };
+    if (deletes) await items.list({ subject, item: ITEM.onlyHere, state: here.etag }, ONLY_HERE);
+  }
+}
+
+/** Reports the buckets of earlier runs that are not among those that the source has `listed` in this one. */
+export async function reportUnlistedBuckets(
   listed: readonly string[],
   store: Store,
   { source, journal, report, items, deletes }: DeletionParts,
 ): Promise<void> {
   for (const Bucket of journal.buckets().filter((name) => !listed.includes(name))) {
-    if (!(await isDeleted(source, Bucket)) || !(await exists(store, Bucket))) continue;
+    if (!(await isDeleted(source, Bucket))) {
+      await items.list({ subject: { Bucket }, item: ITEM.leftOutBucket, state: '' }, LEFT_OUT);
+      continue;
+    }
+    if (!(await exists(store, Bucket))) continue;
     const reason = `the bucket was deleted at the source, and stays here; \`predastore bucket remove --force ${Bucket}\` removes it with all its objects`;
     if (deletes) await items.list({ subject: { Bucket }, item: ITEM.deletedBucket, state: '' }, reason);
     else report.note(`${Bucket}: ${reason}`);

@@ -13,7 +13,7 @@ import { AdaptiveLimit } from '../../../../base/platform/adaptive-limit.ts';
 import { BucketSettings, type ObjectsHere, type SettingsParts } from './bucket-settings.ts';
 import { copyObject, knownCopy, objectDifference, type CopierParts } from './copier.ts';
 import { copyVersion, hasCopy, versionDifference } from './copy-version.ts';
-import { handleVanishedCopies, type DeletionParts } from './deleted-at-source.ts';
+import { handleVanishedCopies, reportUnknownObjects, type DeletionParts } from './deleted-at-source.ts';
 import {
   absent,
   needsCustomerKey,
@@ -35,6 +35,7 @@ import { updateLock, updateTags } from './update-attributes.ts';
 import { withIds, type SourceVersion } from './version-ids.ts';
 
 const SMALL_BYTES_MAX = 64 * 1024;
+const LISTED_BUT_GONE = 'the source lists it, but answers that it does not exist; run the import again';
 const OBJECTS_ONLY =
   'old versions, times and settings are NOT copied, as with --objects-only, because this key may not set the ' +
   'time of an object. To copy them, import into an empty bucket with a key from `predastore key add --replication`.';
@@ -46,6 +47,8 @@ export interface ImportParts extends CopierParts, SettingsParts, DeletionParts {
   readonly objectsOnly: boolean;
   /** Compares the tags of the objects that were copied before. */
   readonly rechecksTags: boolean;
+  /** Called when the bucket exists here, before anything is copied. */
+  readonly onOpened: (bucket: string) => Promise<void>;
   /** Called for a bucket that the import has created, or in which it has found nothing but copies. */
   readonly onOnlyCopies: (bucket: string) => Promise<void>;
 }
@@ -77,9 +80,11 @@ async function openBucket(name: string, store: Store, parts: ImportParts): Promi
   report.begin(name, 'copying');
   await source.requireBucket(name);
   if ((await store.headBucket({ Bucket: name }).catch(absent)) === undefined) {
+    await parts.journal.forgetSettings(name);
     await createBucket(name, store, parts);
     await parts.onOnlyCopies(name);
   }
+  await parts.onOpened(name);
   await parts.journal.noteBucket(name);
   if (parts.objectsOnly || (await maySetTimes(store, source, name))) return parts;
   report.note(`${name}: ${OBJECTS_ONLY}`);
@@ -131,6 +136,7 @@ async function importObjects(target: Target, parts: ImportParts): Promise<Object
   await journal.written();
   const keptCopies = await handleVanishedCopies(target, parts);
   const surplus = await compare(target, parts);
+  await reportUnknownObjects(target, parts);
   const own = Math.max(0, surplus - keptCopies);
   if (own === 0) await parts.onOnlyCopies(target.bucket);
   return { isComplete: report.failedObjects === failedBefore, own, kept: keptCopies };
@@ -249,9 +255,11 @@ async function compare(target: Target, parts: ImportParts): Promise<number> {
         : objectDifference(journal, target, entry, local.current);
     if (!entry.isMarker)
       copies += Number(difference === undefined || (await isCopied(journal, target, { entry, local })));
-    const hasFailed = journal.failureOf(bucket, entry.key, nameHereOf(entry)) === 'reported';
-    if (hasFailed || difference !== undefined) Differences += 1;
-    if (!hasFailed && difference !== undefined) await report.fail(subjectOf(target, entry), difference);
+    const failure = journal.failureOf(bucket, entry.key, nameHereOf(entry));
+    // The Go version answers with 404 if it cannot read its metadata, so an earlier copy may be outdated.
+    const problem = failure === 'gone' ? LISTED_BUT_GONE : difference;
+    if ((failure ?? problem) !== undefined) Differences += 1;
+    if (failure !== 'reported' && problem !== undefined) await report.fail(subjectOf(target, entry), problem);
   }
   const Here = await here.totals();
   report.addComparison({ Bucket: bucket, Source, Here, Differences });

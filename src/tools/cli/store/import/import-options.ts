@@ -1,9 +1,7 @@
 // Parses the options of `predastore import`: the source endpoint, its credentials, and what to copy.
 
-import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { matchesUnits, patternUnits } from '../../../../base/core/wildcard.ts';
-import type { ConnectOptions } from '../../../../net/client/connect-client.ts';
 import type { Config } from '../../../../contracts/config/config.ts';
 import { loadConfig } from '../../../../contracts/config/load-config.ts';
 import { accountsOfIam } from '../../../../cluster/start-identities.ts';
@@ -15,7 +13,6 @@ import type { Environment } from '../../../../net/client/environment.ts';
 import type { IMPORT } from '../../declarations/import.ts';
 import type { Input } from '../../input.ts';
 import { misuse } from '../../command.ts';
-import { journalDirectory } from '../journal-directory.ts';
 import { ITEM } from './listed-items.ts';
 import { S3Source } from './s3-source.ts';
 import { SETTINGS } from './setting-table.ts';
@@ -107,21 +104,17 @@ export function systemKeyOf(config: Config | undefined): Config['credentials'][n
 /** The accounts whose buckets are copied in addition to those that the source lists. */
 export async function tenantsOf({ accounts, bucket, source }: ImportOptions): Promise<readonly string[]> {
   if (accounts !== undefined) return accounts.split(',').map((account) => account.trim());
-  if (bucket !== undefined || source?.iam === undefined) return [];
-  return accountsOfIam(source.iam, { clock: systemClock, random: systemRandom, logger: silentLogger });
+  if (bucket !== undefined || source === undefined) return [];
+  const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger };
+  return [...accountsOfKeys(source), ...(source.iam ? await accountsOfIam(source.iam, runtime) : [])];
+}
+
+/** The accounts of the `[[auth]]` keys. */
+export function accountsOfKeys(config: Config | undefined): readonly string[] {
+  return config?.credentials.map(({ accountId }) => accountId) ?? [];
 }
 
 function immutableKeys(globs: readonly string[]): (key: string) => boolean {
   const patterns = globs.map((glob) => patternUnits(glob, true));
   return (key) => patterns.some((pattern) => matchesUnits(pattern, key));
-}
-
-/** The directory depends only on the two stores, not on the working directory. */
-export function stateDirectory(
-  { state, endpoint }: ImportOptions,
-  target: ConnectOptions,
-  environment: Environment,
-): Promise<string> {
-  const pair = createHash('sha256').update(`${endpoint.origin} ${target.servers.join()}`).digest('hex');
-  return journalDirectory(`import-${endpoint.hostname}-${pair.slice(0, 8)}`, state, environment);
 }

@@ -6,7 +6,6 @@ import { messageOf } from '../../../../base/core/errors.ts';
 import { systemClock } from '../../../../base/platform/clock.ts';
 import { writeLines, type Output } from '../output.ts';
 import type { Outcome } from './copier.ts';
-import { isTransientFailure } from './failures.ts';
 import type { Totals } from './local-listing.ts';
 import { defaultsLines, type SourceDefaults } from './source-defaults.ts';
 
@@ -22,6 +21,8 @@ const NOT_CHECKED = {
   'hidden-keys':
     'keys that MinIO hides, such as data/x behind an object or delete marker "data". They are NOT copied. ' +
     "Before you give up MinIO's disks, search them as in docs/guide/migrate-from-minio.md",
+  accounts: 'buckets that the source lists only for other accounts or keys (--config, --accounts, --bucket)',
+  immutable: 'the content of the objects that match --immutable and were here already',
   versions: 'old versions, delete markers and bucket settings (--objects-only)',
   tags: 'changed tags of the objects that were here already (--recheck-tags compares them)',
 } as const;
@@ -44,21 +45,24 @@ interface Comparison {
 
 /**
  * `gone`: deleted at the source after the listing. `updated`: its tags or its lock were changed. `vanished`:
- * deleted at the source after an earlier import, and kept here.
+ * deleted at the source after an earlier import, and kept here. `onlyHere`: neither the source nor the
+ * journal has it.
  */
-type Counted = 'unchanged' | 'updated' | 'gone' | 'removed' | 'vanished' | 'compared';
+type Counted = 'unchanged' | 'updated' | 'gone' | 'removed' | 'vanished' | 'onlyHere' | 'compared';
 
 export class ImportReport {
   readonly #output: Output;
   readonly #failures: FileHandle;
   readonly #failureFile: string;
   readonly #startedMs = systemClock.monotonicMs();
-  readonly #counts = { unchanged: 0, updated: 0, gone: 0, removed: 0, vanished: 0, compared: 0 };
+  readonly #counts = { unchanged: 0, updated: 0, gone: 0, removed: 0, vanished: 0, onlyHere: 0, compared: 0 };
   readonly #copied = { objects: 0, bytes: 0, markers: 0, settings: 0, droppedLocks: 0, changedEtags: 0 };
   readonly #failed = { all: 0, settings: 0, withKey: 0 };
   readonly #comparisons: Comparison[] = [];
   readonly #publicBuckets: string[] = [];
   readonly #objectsOnlyBuckets: string[] = [];
+  readonly #leftOutBuckets: string[] = [];
+  readonly #keptSettings: Required<Pick<Subject, 'Bucket' | 'Setting'>>[] = [];
   /** The values of --accept that would cover failures of this run. */
   readonly #acceptable = new Set<string>();
   /** The values of --accept that were given, with how many differences each covered. */
@@ -68,7 +72,6 @@ export class ImportReport {
   #activity = { bucket: '', step: 'copying' };
   #sentBytes = 0;
   #printedMs = systemClock.monotonicMs();
-  #isUnfinished = false;
 
   private constructor(output: Output, failures: FileHandle, failureFile: string) {
     this.#output = output;
@@ -88,13 +91,6 @@ export class ImportReport {
   /** The failures other than those of settings. */
   get failedObjects(): number {
     return this.#failed.all - this.#failed.settings;
-  }
-
-  /**
-   * True after a transient failure. The next import then continues this pass instead of starting a new one.
-   */
-  get isUnfinished(): boolean {
-    return this.#isUnfinished;
   }
 
   begin(bucket: string, step: 'copying' | 'comparing'): void {
@@ -139,6 +135,16 @@ export class ImportReport {
     this.#objectsOnlyBuckets.push(bucket);
   }
 
+  /** The source has the bucket, and --bucket or --accounts does not select it. */
+  addLeftOutBucket(bucket: string): void {
+    this.#leftOutBuckets.push(bucket);
+  }
+
+  /** A user has changed or deleted the setting here. */
+  addKeptSetting(Bucket: string, Setting: string): void {
+    this.#keptSettings.push({ Bucket, Setting });
+  }
+
   addComparison(comparison: Comparison): void {
     this.#comparisons.push(comparison);
   }
@@ -149,7 +155,9 @@ export class ImportReport {
 
   /** Call it after the last bucket. */
   addNotChecked(what: keyof typeof NOT_CHECKED): void {
-    if (what !== 'tags' || this.#counts.unchanged + this.#counts.updated > 0) this.#notChecked.push(what);
+    const concernsEarlierCopies = what === 'tags' || what === 'immutable';
+    if (!concernsEarlierCopies || this.#counts.unchanged + this.#counts.updated > 0)
+      this.#notChecked.push(what);
   }
 
   setDefaults(defaults: SourceDefaults): void {
@@ -172,7 +180,6 @@ export class ImportReport {
     const failed = this.#failed;
     failed.all += 1;
     if (subject.Setting !== undefined) failed.settings += 1;
-    this.#isUnfinished ||= isTransientFailure(cause);
     const Reason = messageOf(cause);
     if (subject.Key !== undefined) failed.withKey += 1;
     if (subject.Key === undefined || failed.withKey <= SHOWN_FAILURES_MAX)
@@ -194,6 +201,7 @@ export class ImportReport {
       Unchanged: counts.unchanged,
       Removed: counts.removed,
       LeftHere: counts.vanished,
+      OnlyHere: counts.onlyHere,
       NotCopied: this.#failed.all,
       LocksNotCopied: copied.droppedLocks,
       DeleteMarkersCopied: copied.markers,
@@ -201,6 +209,8 @@ export class ImportReport {
       ETagsChanged: copied.changedEtags,
       SettingsCopied: copied.settings,
       SettingsNotCopied: this.#failed.settings,
+      SettingsKept: this.#keptSettings,
+      LeftOut: this.#leftOutBuckets,
       MadePublic: this.#publicBuckets,
       ObjectsOnly: this.#objectsOnlyBuckets,
       Comparison: this.#comparisons,
@@ -221,6 +231,7 @@ export class ImportReport {
       [counts.gone, 'were deleted there meanwhile'],
       [counts.removed, 'removed here, as there'],
       [counts.vanished, 'are gone there and stay here (--delete removes them)'],
+      [counts.onlyHere, 'exist only here, and are not known as copies (--delete lists them)'],
       [copied.droppedLocks, LOCKS_DROPPED],
       [this.#failed.all, `NOT copied: ${this.#failureFile}`],
     ] as const;
@@ -232,6 +243,8 @@ export class ImportReport {
       ...(this.#acceptable.size === 0 ? [] : ['Once you have handled an item, accept it with its flag:']),
       ...[...this.#acceptable].map((flag) => `  --accept ${flag}`),
       ...[...this.#accepted].map(([flag, count]) => `${count} NOT copied and accepted: ${flag}`),
+      ...this.#keptSettings.map((one) => `${subjectText(one)} was changed or deleted here, and stays so`),
+      ...this.#leftOutBuckets.map((bucket) => `${bucket}: NOT copied, because the options do not select it`),
       ...this.#publicBuckets.map((bucket) => `${bucket} is now PUBLIC`),
       ...this.#objectsOnlyBuckets.map((bucket) => `${bucket}: old versions, times and settings NOT copied`),
       ...this.#notChecked.map((what) => `Not checked: ${NOT_CHECKED[what]}`),

@@ -1,8 +1,10 @@
 // Records on disk what an import has copied, so that an interrupted import resumes and a later one copies
 // only changes. It is also how an import tells its own copies from what others wrote here.
 //
-// Losing some or all entries loses no data: the import then compares the objects again, and reports those
-// that differ instead of replacing them.
+// Invariants:
+//   1. An entry says what an earlier run has read, and never that the source still has it.
+//   2. Losing some or all entries loses no data: the import then compares the objects again, and reports
+//      those that differ or exist only here, instead of replacing or deleting them.
 
 import { createHash } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
@@ -46,11 +48,6 @@ interface Listed {
   readonly listedPass: number;
 }
 
-interface Entry extends Copied, Listed {
-  /** The last pass in which the copy matched the source. */
-  readonly copiedPass: number;
-}
-
 /** A copy whose original the source no longer lists. */
 export interface Vanished {
   readonly key: string;
@@ -79,8 +76,8 @@ type Failure = 'reported' | 'gone';
 
 export type LifecycleRules = MethodOutput<'GetBucketLifecycleConfiguration'>['Rules'];
 
+/** The counter of earlier releases, from which `RUN` continues. */
 const PASS = 'pass';
-const DONE = 'done';
 const RUN = 'run';
 /** Copying waits for the journal's disk only after this many entries. */
 const UNWRITTEN_MAX = 1000;
@@ -89,7 +86,7 @@ const WRITTEN_EVERY_MS = 1000;
 
 export class Journal {
   readonly #root: RootDatabase;
-  readonly #objects: Database<Entry, string>;
+  readonly #objects: Database<Copied & Listed, string>;
   readonly #versions: Database<CopiedVersion & Listed, string>;
   readonly #settings: Database<CopiedSetting, string>;
   readonly #paused: Database<LifecycleRules, string>;
@@ -101,8 +98,6 @@ export class Journal {
   /** The buckets that were imported. */
   readonly #buckets: Database<true, string>;
   readonly #about: Database<number, string>;
-  /** Incremented by every import that completes. */
-  readonly #pass: number;
   /** Incremented by every import. */
   readonly #run: number;
   #hasFailures = false;
@@ -125,38 +120,26 @@ export class Journal {
     this.#listed = table('listed');
     this.#buckets = table('buckets');
     this.#about = table('about');
-    const last = this.#about.get(PASS) ?? 0;
-    this.#pass = this.#about.get(DONE) === last ? last + 1 : last;
-    this.#run = Math.max(this.#about.get(RUN) ?? 0, last) + 1;
+    this.#run = Math.max(this.#about.get(RUN) ?? 0, this.#about.get(PASS) ?? 0) + 1;
   }
 
   static async open(directory: string): Promise<Journal> {
     await mkdir(directory, { recursive: true, mode: 0o700 });
     const root = open({ path: directory, maxDbs: 9, noSubdir: false });
     const journal = new Journal(root, directory);
-    await journal.#about.put(PASS, journal.#pass);
     await journal.#about.put(RUN, journal.#run);
     await journal.#failed.clearAsync();
     return journal;
   }
 
-  get(bucket: string, key: string): Entry | undefined {
+  get(bucket: string, key: string): Copied | undefined {
     return this.#objects.get(nameOf(bucket, key));
-  }
-
-  /** Whether the current pass has handled the object, possibly before an interruption. */
-  isDone({ copiedPass }: Entry): boolean {
-    return copiedPass === this.#pass;
   }
 
   /** Records a copied object. Entries are written in batches in the background. */
   async note(bucket: string, key: string, copied: Copied): Promise<void> {
     await this.#inBackground(() =>
-      this.#objects.put(nameOf(bucket, key), {
-        ...copied,
-        copiedPass: this.#pass,
-        listedPass: this.#run,
-      }),
+      this.#objects.put(nameOf(bucket, key), { ...copied, listedPass: this.#run }),
     );
   }
 
@@ -184,6 +167,11 @@ export class Journal {
 
   failureOf(bucket: string, key: string, name: string | undefined): Failure | undefined {
     return this.#hasFailures ? this.#failed.get(failureNameOf(bucket, key, name)) : undefined;
+  }
+
+  /** A failure without a version covers all versions of its key. */
+  hasFailed(bucket: string, key: string, name: string | undefined): boolean {
+    return (this.failureOf(bucket, key, name) ?? this.failureOf(bucket, key, undefined)) !== undefined;
   }
 
   listedState(name: string): string | undefined {
@@ -215,19 +203,16 @@ export class Journal {
   /** Yields what was copied earlier and what the source did not list in this run. */
   *vanished(bucket: string, withVersions: boolean): Generator<Vanished> {
     const start = nameOf(bucket, '').length;
-    // A failure without a version covers all versions of its key.
-    const hasFailed = (key: string, versionId: string | undefined): boolean =>
-      (this.failureOf(bucket, key, versionId) ?? this.failureOf(bucket, key, undefined)) !== undefined;
     for (const { key: row, value } of this.#objects.getRange(rangeOf(bucket))) {
       const [key, versionId] = [unescaped(row.slice(start)), withVersions ? NULL_VERSION : undefined];
-      if (value.listedPass !== this.#run && !hasFailed(key, versionId))
+      if (value.listedPass !== this.#run && !this.hasFailed(bucket, key, versionId))
         yield { key, versionId, localEtag: localEtagOf(value), row: ['objects', row] };
     }
     if (!withVersions) return;
     for (const { key: row, value } of this.#versions.getRange(rangeOf(bucket))) {
       const key = unescaped(row.slice(start, row.lastIndexOf('/')));
       const versionId = row.endsWith(`/${NULL_VERSION}`) ? NULL_VERSION : value.id;
-      if (value.listedPass !== this.#run && !hasFailed(key, versionId))
+      if (value.listedPass !== this.#run && !this.hasFailed(bucket, key, versionId))
         yield { key, versionId, localEtag: value.localEtag, row: ['versions', row] };
     }
   }
@@ -252,6 +237,11 @@ export class Journal {
     return this.#settings.put(nameOf(bucket, name), copied);
   }
 
+  /** Call it for a new bucket, which lacks the settings that earlier runs wrote. */
+  async forgetSettings(bucket: string): Promise<void> {
+    await Promise.all([...this.#settings.getKeys(rangeOf(bucket))].map((row) => this.#settings.remove(row)));
+  }
+
   /** The lifecycle rules of a bucket here, as they were before an import disabled them. */
   paused(bucket: string): LifecycleRules | undefined {
     return this.#paused.get(bucket);
@@ -273,11 +263,6 @@ export class Journal {
 
   forgetUpload({ Bucket, UploadId }: Upload): Promise<unknown> {
     return this.#uploads.remove(nameOf(Bucket, UploadId));
-  }
-
-  /** Call it when the pass has finished every bucket. */
-  async complete(): Promise<void> {
-    await this.#about.put(DONE, this.#pass);
   }
 
   /** Waits until the noted copies can be read. Throws if one could not be written. */

@@ -16,6 +16,8 @@ export const ITEM = {
   customerKey: 'sse-c',
   hiddenKey: 'hidden-key',
   deletedBucket: 'deleted-bucket',
+  leftOutBucket: 'left-out-bucket',
+  onlyHere: 'only-here',
 } as const;
 
 interface Difference {

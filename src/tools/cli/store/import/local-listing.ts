@@ -52,7 +52,7 @@ export class LocalListing {
   /** With `only`, the listing has just that key. */
   constructor(place: Place, only?: string) {
     this.#place = place;
-    this.#entries = (place.copiesVersions ? listVersions : listObjects)(place, only);
+    this.#entries = localEntries(place, only);
   }
 
   /** Calls must not overlap. */
@@ -111,6 +111,11 @@ export async function localVersion(
     if (isS3Error(error) && error.status === 404) return undefined;
     throw error;
   }
+}
+
+/** Yields the versions and delete markers if those are copied, and otherwise the current objects. */
+export function localEntries(place: Place, only?: string): AsyncGenerator<Local> {
+  return (place.copiesVersions ? listVersions : listObjects)(place, only);
 }
 
 async function* listObjects({ store, bucket }: Place, only: string | undefined): AsyncGenerator<Local> {

@@ -1,7 +1,6 @@
-// Runs `predastore import`: determines the buckets and their owners, and imports one after another.
+// Runs `predastore import`: imports one bucket after another, and says what it has left out.
 
 import { join } from 'node:path';
-import { ACCOUNT_ID_PATTERN } from '../../../../base/core/ids.ts';
 import {
   connectClient,
   type ConnectedClient,
@@ -9,7 +8,6 @@ import {
 } from '../../../../net/client/connect-client.ts';
 import { storeOver, type Store, type StoreOptions } from '../../../../net/client/store.ts';
 import { isS3Error } from '../../../../contracts/s3-errors.ts';
-import type { BucketConfig } from '../../../../contracts/config/config.ts';
 import type { Environment } from '../../../../net/client/environment.ts';
 import type { IMPORT } from '../../declarations/import.ts';
 import type { Input } from '../../input.ts';
@@ -18,21 +16,16 @@ import { operatorOfStore } from '../../commands/account-names.ts';
 import type { AccessInput } from '../../commands/cluster-access.ts';
 import { connectionOf } from '../store-command.ts';
 import type { Output } from '../output.ts';
-import { reportDeletedBuckets } from './deleted-at-source.ts';
+import { reportUnlistedBuckets } from './deleted-at-source.ts';
 import { SourceError, stopIfFatal } from './failures.ts';
 import { importBucket, type ImportParts } from './import-bucket.ts';
-import {
-  openSource,
-  parseImport,
-  stateDirectory,
-  systemKeyOf,
-  tenantsOf,
-  type ImportOptions,
-} from './import-options.ts';
+import { openSource, parseImport, type ImportOptions } from './import-options.ts';
 import { ImportReport } from './import-report.ts';
 import { Journal } from './journal.ts';
+import { findJournal, noteDestination } from './journal-identity.ts';
 import { ListedItems } from './listed-items.ts';
 import { creationOf, noteMinioBucket } from './minio-buckets.ts';
+import { otherBuckets, planBuckets, type Owned, type PlannedBucket } from './plan-buckets.ts';
 import type { S3Source } from './s3-source.ts';
 import { findSourceDefaults } from './source-defaults.ts';
 
@@ -42,7 +35,7 @@ const MINIO_NOTE =
   "MinIO's S3 API does not show its users, keys and quotas, so this command does not copy them. " +
   '`predastore import --iam FILE` copies users and keys: see docs/guide/migrate-from-minio.md.';
 
-/** Resolves with the exit code: zero when everything that the source lists is here or was accepted. */
+/** Resolves with the exit code: zero when both stores are equal, apart from what the output lists. */
 export async function runImport({
   flags,
   environment,
@@ -53,12 +46,16 @@ export async function runImport({
   const target = await connectionOf(options, environment);
   const source = await openSource(options, environment);
   const connected = await connectClient(target);
-  const journal = await Journal.open(await stateDirectory(options, target, environment));
+  let journal: Journal | undefined;
   try {
-    const buckets = await planBuckets(source, options, target);
+    const buckets = await planBuckets(source, options, target.accountId);
+    const stores = storesOf(connected, target);
+    const creations = (bucket: PlannedBucket): Promise<string | undefined> =>
+      creationOf(stores(bucket), bucket.name);
+    const destination = { servers: target.servers, buckets, creationOf: creations };
+    journal = await Journal.open(await findJournal(options, destination, environment));
     const { origin } = options.endpoint;
     output.log(`${buckets.length} buckets from ${origin}; what is copied is noted in ${journal.directory}`);
-    const stores = storesOf(connected, target);
     return await copyAll(buckets, stores, { source, options, output, journal, environment, target });
   } catch (error) {
     stopIfFatal(error);
@@ -71,7 +68,7 @@ export async function runImport({
   } finally {
     source.close();
     await connected.close();
-    await journal.close();
+    await journal?.close();
   }
 }
 
@@ -91,6 +88,10 @@ async function copyAll(
 ): Promise<number> {
   const { isImmutable, atOnce } = options;
   const report = await ImportReport.open(output, join(journal.directory, 'not-copied.jsonl'));
+  const ownerOf = (name: string): Owned => {
+    const account = buckets.find((bucket) => bucket.name === name)?.account;
+    return { ...(account && { account }) };
+  };
   const parts = {
     source,
     journal,
@@ -104,9 +105,10 @@ async function copyAll(
     objectsOnly: options['objects-only'] === true,
     rechecksTags: options['recheck-tags'] === true,
     skipped: options.skip ?? [],
+    onOpened: async (name: string) =>
+      noteDestination(journal, options.endpoint, name, await creationOf(storeOf(ownerOf(name)), name)),
     onOnlyCopies: async (name: string) => {
-      const account = buckets.find((bucket) => bucket.name === name)?.account;
-      const owner = { ...(account && { account }) };
+      const owner = ownerOf(name);
       const created = source.isMinio ? await creationOf(storeOf(owner), name) : undefined;
       if (created !== undefined)
         await noteMinioBucket(journal.directory, name, { servers: target.servers, created, ...owner });
@@ -115,14 +117,17 @@ async function copyAll(
   try {
     for (const bucket of buckets) await importBucket(bucket.name, storeOf(bucket), parts);
     const names = buckets.map(({ name }) => name);
-    if (options.bucket === undefined) await reportDeletedBuckets(names, storeOf({}), parts);
+    if (options.bucket === undefined) await reportUnlistedBuckets(names, storeOf({}), parts);
+    const others = await otherBuckets(source, options, names);
+    for (const name of others.names) report.addLeftOutBucket(name);
+    if (!others.isComplete) report.addNotChecked('accounts');
+    if (options.immutable !== undefined) report.addNotChecked('immutable');
     noteLimits(parts);
     const operator = (): AccessInput => operatorOfStore(options, environment);
     report.setDefaults(await findSourceDefaults(source, report.comparedBuckets, operator));
   } finally {
     await report.end();
   }
-  if (!report.isUnfinished) await journal.complete();
   return report.failed > 0 ? EXIT.failed : EXIT.ok;
 }
 
@@ -145,52 +150,4 @@ function storesOf({ client }: ConnectedClient, options: Target): (bucket: Owned)
     stores.set(accountId, store);
     return store;
   };
-}
-
-interface PlannedBucket extends Owned {
-  readonly name: string;
-}
-
-interface Owned {
-  /** Twelve digits. Absent: the caller's own. */
-  readonly account?: string;
-}
-
-/**
- * The buckets named with --bucket. Without any: those in the source's configuration, which its listings omit,
- * those that it lists for the key, and those of the tenants.
- */
-async function planBuckets(
-  source: S3Source,
-  options: ImportOptions,
-  target: Target,
-): Promise<readonly PlannedBucket[]> {
-  const { bucket: named = [] } = options;
-  const configured = options.source?.buckets ?? [];
-  const accounts = await tenantsOf(options);
-  const own = target.accountId ?? systemKeyOf(options.source)?.accountId;
-  if (named.length > 0) return named.map((text) => parseNamed(text, configured, own));
-  const planned = new Map<string, PlannedBucket>();
-  const add = (name: string, account: string | undefined): void => {
-    if (!planned.has(name)) planned.set(name, { name, ...(account === undefined ? {} : { account }) });
-  };
-  for (const { name, accountId } of configured) add(name, accountId);
-  for (const name of await source.buckets()) add(name, own);
-  for (const account of accounts.filter((tenant) => tenant !== own)) {
-    for (const name of await source.buckets(account)) add(name, account);
-  }
-  if (planned.size > 0) return [...planned.values()];
-  throw misuse('the source lists no bucket: name them with --bucket, or its configuration with --config');
-}
-
-function parseNamed(
-  text: string,
-  configured: readonly BucketConfig[],
-  own: string | undefined,
-): PlannedBucket {
-  const [name = '', namedAccount] = text.split(':');
-  if (namedAccount !== undefined && !ACCOUNT_ID_PATTERN.test(namedAccount))
-    throw misuse(`--bucket ${text}: an account has 12 digits, as in ${name}:123456789012`);
-  const account = namedAccount ?? configured.find((bucket) => bucket.name === name)?.accountId ?? own;
-  return { name, ...(account === undefined ? {} : { account }) };
 }

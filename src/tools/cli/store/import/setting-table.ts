@@ -19,6 +19,8 @@ export interface Setting<T = unknown> {
   readonly query: string;
   /** It affects how objects are stored. The others could hinder the import, and follow the objects. */
   readonly precedesObjects?: true;
+  /** A bucket that has it once can never lose it. */
+  readonly isPermanent?: true;
   /** With --skip, it is still read because other decisions depend on it, or even copied. */
   readonly whenSkipped?: 'read' | 'copied';
   parse(text: string): Parsed<T>;
@@ -50,6 +52,7 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   versioning: setting<'Enabled' | 'Suspended'>({
     query: 'versioning',
     whenSkipped: 'copied',
+    isPermanent: true,
     precedesObjects: true,
     parse: (text) => {
       const status = parseXml(text, 'VersioningConfiguration').child('Status')?.text.trim();
@@ -67,6 +70,7 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   }),
   'object-lock': setting({
     query: 'object-lock',
+    isPermanent: true,
     whenSkipped: 'read',
     precedesObjects: true,
     parse: (text) => {

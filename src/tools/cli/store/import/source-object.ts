@@ -1,10 +1,11 @@
 // Opens an object at the source, and translates its headers into the members of a write.
 
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import { isDeepStrictEqual } from 'node:util';
 import { PredastoreError } from '../../../../base/core/errors.ts';
 import { USER_METADATA_BYTES_MAX } from '../../../../base/core/limits.ts';
 import { systemClock } from '../../../../base/platform/clock.ts';
-import type { MethodInput } from '../../../../net/client/index.ts';
+import type { MethodInput, MethodOutput } from '../../../../net/client/index.ts';
 import { given, headerValue, receivedMetadata } from '../../../../s3/gateway/header-text.ts';
 import { YEAR_1990_MS, type ListedEntry } from './listed-entries.ts';
 import type { S3Source } from './s3-source.ts';
@@ -101,6 +102,20 @@ function contentOf(headers: IncomingHttpHeaders, timeMs: number | undefined): Pr
     StorageClass: KEPT_CLASS.exec(headerValue(headers, 'x-amz-storage-class') ?? '')?.[0],
     WebsiteRedirectLocation: headerValue(headers, 'x-amz-website-redirect-location'),
   });
+}
+
+const HEADERS = ['CacheControl', 'ContentDisposition', 'ContentEncoding', 'ContentLanguage'] as const;
+/** What stores answer for an object that was written without a type. */
+const NO_TYPE = /^(binary|application)\/octet-stream$/;
+
+/** Whether an object here has the content headers and metadata of the source's, apart from its time. */
+export function hasSameHeaders({ properties }: SourceObject, here: MethodOutput<'HeadObject'>): boolean {
+  const [theirs, ours] = [properties, here].map((one) => [
+    one.ContentType?.replace(NO_TYPE, '') ?? '',
+    ...HEADERS.map((name) => one[name] ?? ''),
+    new Map(Object.entries(one.Metadata ?? {}).filter(([name]) => name !== TIME_NAME)),
+  ]);
+  return isDeepStrictEqual(theirs, ours);
 }
 
 /**

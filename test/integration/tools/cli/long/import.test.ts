@@ -268,7 +268,7 @@ describe('import', () => {
     expect(await leftBehind()).toEqual(['undefined b\u0001c', 'undefined sized']);
   });
 
-  test('reports a bucket that was deleted at the source, and keeps it', async () => {
+  test('reports a bucket that the source has deleted or does not list, and keeps it', async () => {
     for (const bucket of ['films', 'going', 'unlisted']) {
       source.put(bucket, 'k', 'v');
       source.owners.set(bucket, '000000000000');
@@ -276,23 +276,29 @@ describe('import', () => {
     await run();
     for (const bucket of ['going', 'unlisted']) source.owners.delete(bucket);
     source.buckets.delete('going');
-    expect((await run()).code).toBe(0);
-    expect(await run('--delete')).toMatchObject({ code: 1, Acceptable: ['going:deleted-bucket'] });
-    expect((await run('--delete', '--accept', 'going:deleted-bucket')).code).toBe(0);
+    expect(await run()).toMatchObject({ code: 1, Acceptable: ['unlisted:left-out-bucket'] });
+    const flags = ['--delete', '--accept', 'unlisted:left-out-bucket'];
+    expect(await run(...flags)).toMatchObject({ code: 1, Acceptable: ['going:deleted-bucket'] });
+    expect((await run(...flags, '--accept', 'going:deleted-bucket')).code).toBe(0);
+    expect(await run('--bucket', 'unlisted')).toMatchObject({ code: 0, LeftOut: ['films'] });
     expect(await textOf(store, 'going', 'k')).toBe('v');
   });
 
-  test('resumes where it was interrupted, and copies again what is missing at the destination', async () => {
+  test('reads every object again after a failed run, and copies again what is missing at the destination', async () => {
     source.put('films', 'first', 'a');
     source.put('films', 'breaks', 'x'.repeat(1000));
     source.breaks.set('breaks', 4);
     expect(await run('--bucket', 'films')).toMatchObject({ code: 1, Copied: 1, NotCopied: 1 });
     source.reads = [];
     expect(await run('--bucket', 'films')).toMatchObject({ code: 0, Copied: 1, Unchanged: 1 });
-    expect(source.reads).toEqual(['films/breaks']);
+    expect(source.reads.sort()).toEqual(['films/breaks', 'films/first']);
     await store.deleteObject({ Bucket: 'films', Key: 'first' });
     const again = await run('--bucket', 'films', '--immutable', '*');
-    expect(again).toMatchObject({ Copied: 1, Unchanged: 1 });
+    expect(again).toMatchObject({
+      Copied: 1,
+      Unchanged: 1,
+      NotChecked: expect.arrayContaining(['immutable']),
+    });
     expect(await textOf(store, 'films', 'first')).toBe('a');
   });
 
@@ -308,6 +314,20 @@ describe('import', () => {
     expect(await run('--bucket', 'films', '--overwrite', '--delete')).toMatchObject({ code: 0, Removed: 1 });
     expect(await textOf(store, 'films', 'both')).toBe('newer');
     await expect(store.headObject({ Bucket: 'films', Key: 'going' })).rejects.toMatchObject({ status: 404 });
+  });
+
+  test('without its journal, deletes nothing, and lists what is only here or has other metadata', async () => {
+    for (const key of ['going', 'retyped', 'same']) source.put('films', key, 'v');
+    await run('--bucket', 'films');
+    await rm(join(folder, 'state'), { recursive: true });
+    source.buckets.get('films')?.delete('going');
+    expect(await run('--bucket', 'films')).toMatchObject({ code: 0, OnlyHere: 1 });
+    const flags = ['--bucket', 'films', '--delete'];
+    expect(await run(...flags)).toMatchObject({ code: 1, Removed: 0, Acceptable: ['films:only-here'] });
+    expect((await run(...flags, '--accept', 'films:only-here')).code).toBe(0);
+    await rm(join(folder, 'state'), { recursive: true });
+    source.put('films', 'retyped', 'v', { headers: { 'x-amz-meta-who': 'me' } });
+    expect([(await run('--bucket', 'films')).code, await leftBehind()]).toEqual([1, ['undefined retyped']]);
   });
 
   test.each([

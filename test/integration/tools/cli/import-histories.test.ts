@@ -1,0 +1,260 @@
+// Whenever an import from a source at rest exits with 0, both stores are equal, apart from what it lists.
+//
+// Each seed draws changes at the source, errors, interruptions and growth of this cluster, between and during
+// the runs. FUZZ_SEED is the first seed, and IMPORT_HISTORIES their number.
+
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
+import { systemClock } from '../../../../src/base/platform/clock.ts';
+import { systemRandom } from '../../../../src/base/platform/random.ts';
+import { operationNames } from '../../../../src/contracts/operations.ts';
+import { connectStore } from '../../../../src/net/client/index.ts';
+import { createBucketStore } from '../../../../src/objects/buckets/stored-buckets.ts';
+import { CommandError } from '../../../../src/tools/cli/command.ts';
+import { runCommand } from '../../../../src/tools/cli/run-command.ts';
+import { absent } from '../../../../src/tools/cli/store/import/failures.ts';
+import { Journal } from '../../../../src/tools/cli/store/import/journal.ts';
+import { BusFixture, serve } from '../../../support/bus-fixture.ts';
+import { startNats } from '../../../support/nats-server.ts';
+import { ObjectBench } from '../../../support/object-bench.ts';
+import { SeededChance } from '../../../support/seeded-chance.ts';
+import { ServiceBench } from '../../../support/service-bench.ts';
+import { SourceModel, SYSTEM_ACCOUNT } from '../../../support/source-model.ts';
+
+const FIRST_SEED = Number(process.env['FUZZ_SEED'] || 1);
+const SEEDS = Array.from(
+  { length: Number(process.env['IMPORT_HISTORIES'] ?? 4) },
+  (_, at) => FIRST_SEED + at,
+);
+const ROUNDS = 8;
+/** The configuration of the Go version has keys for the first two. */
+const ACCOUNTS = [SYSTEM_ACCOUNT, '111111111111', '222222222222'];
+const KEYS = ['map', 'vol/config', 'vol/marker'];
+const CONFIG = `version = 1\nregion = "us-east-1"\n[rs]\ndata = 1\nparity = 0\n[[host]]\nid = 1\naddr = "127.0.0.1"
+[[host.node]]\nid = 1\nrole = "meta"\nport = 7660\n[[host.node]]\nid = 2\nrole = "blob"\nport = 6660
+${ACCOUNTS.slice(0, 2)
+  .map(
+    (id) => `[[auth]]\naccess_key_id = "AKIA${id}"\nsecret_access_key = "secret-${id}"\naccount_id = "${id}"`,
+  )
+  .join('\n')}`;
+const SETTINGS = { policy: 'Policy', lifecycle: 'Lifecycle' };
+const RULES = `<LifecycleConfiguration><Rule><ID>r</ID><Status>Enabled</Status><Filter><Prefix>tmp/</Prefix></Filter>
+<Expiration><Days>30</Days></Expiration></Rule></LifecycleConfiguration>`;
+
+let nats;
+let fixture;
+let folder;
+let stores;
+let source;
+
+beforeAll(async () => {
+  nats = await startNats();
+});
+afterAll(() => nats.stop());
+beforeEach(async () => {
+  fixture = new BusFixture(nats.urls);
+  const { objects, multipart, metadata } = new ObjectBench();
+  const buckets = createBucketStore({ metadata, clock: systemClock, random: systemRandom });
+  const bench = new ServiceBench({ objects, multipart, buckets });
+  await fixture.node(1, { operations: operationNames.map((name) => serve(name, bench.table[name])) });
+  folder = await mkdtemp(join(tmpdir(), 'import-'));
+  await writeFile(join(folder, 'go.toml'), CONFIG, { mode: 0o600 });
+  stores = new Map();
+  for (const accountId of ACCOUNTS)
+    stores.set(accountId, await connectStore({ servers: nats.urls, accountId }));
+});
+afterEach(async () => {
+  jest.restoreAllMocks();
+  source.stop();
+  for (const store of stores.values()) await store.close();
+  await fixture.close();
+  await rm(folder, { recursive: true });
+});
+
+const storeOf = (name) => stores.get(source.buckets.get(name).account);
+
+function addBucket(chance) {
+  const name = `bucket-${source.buckets.size}`;
+  const { isMinio } = source;
+  const Statement = {
+    Effect: 'Allow',
+    Principal: '*',
+    Action: 's3:GetObject',
+    Resource: `arn:aws:s3:::${name}/*`,
+  };
+  source.buckets.set(name, {
+    account: isMinio || source.buckets.size === 0 ? SYSTEM_ACCOUNT : chance.pick(ACCOUNTS),
+    isVersioned: isMinio && chance.chance(0.3),
+    settings: { policy: JSON.stringify({ Version: '2012-10-17', Statement: [Statement] }), lifecycle: RULES },
+    objects: new Map(),
+  });
+  for (const key of KEYS) source.write(name, key, 'aaaa', 'text/x-a');
+}
+
+/** All bodies have the same size, and an object may return to an earlier one. */
+function changeSource(chance) {
+  const [name, key] = [chance.pick([...source.buckets.keys()]), chance.pick(KEYS)];
+  const { objects } = source.buckets.get(name);
+  const kind = chance.integer(0, 9);
+  if (kind === 0 && source.buckets.size < 3) addBucket(chance);
+  else if (kind === 1 && objects.get(key)?.length > 1) objects.get(key).splice(chance.integer(0, 1), 1);
+  else if (kind <= 3) source.write(name, key, undefined);
+  else source.write(name, key, chance.pick(['aaaa', 'bbbb', 'cccc']), chance.pick(['text/x-a', 'text/x-b']));
+}
+
+/** Returns whether the source stays at rest. */
+function disturb(chance) {
+  const kind = chance.pick(['none', 'none', 'error', 'error', 'interruption', 'kill', 'writes']);
+  const failing = chance.pick(KEYS);
+  const error = chance.pick([
+    [404, 'NoSuchKey'],
+    [403, 'AccessDenied'],
+    [500, 'InternalError'],
+  ]);
+  let requestsLeft = chance.integer(2, source.isMinio ? 40 : 25);
+  const during = chance.fork('during');
+  source.onRequest = (key) => {
+    if (kind === 'error' && key === failing) return error;
+    if (kind === 'writes' && during.chance(0.15)) changeSource(during);
+    requestsLeft -= 1;
+    return requestsLeft < 0 && ['interruption', 'kill'].includes(kind) ? [403, 'ExpiredToken'] : undefined;
+  };
+  // A process that is killed loses the last entries of its journal.
+  if (kind === 'kill')
+    for (const method of ['note', 'noteVersion']) jest.spyOn(Journal.prototype, method).mockResolvedValue();
+  return kind !== 'writes';
+}
+
+async function run(servers, flags) {
+  let [out, directory] = ['', ''];
+  const output = () => ({
+    json: true,
+    isTerminal: false,
+    write: async (text) => void (out += text),
+    log: (line) => (directory = /noted in (.*)/.exec(line)?.[1] ?? directory),
+    draw: () => undefined,
+  });
+  const environment = {
+    NATS_URL: servers.join(),
+    PREDASTORE_ACCOUNT: SYSTEM_ACCOUNT,
+    AWS_ACCESS_KEY_ID: 'AKIASOURCE',
+    AWS_SECRET_ACCESS_KEY: 'secret',
+    XDG_STATE_HOME: folder,
+  };
+  const config = source.isMinio ? [] : ['--config', join(folder, 'go.toml')];
+  // Shortens the pauses between attempts.
+  jest.spyOn(systemRandom, 'fraction').mockReturnValue(0);
+  try {
+    const code = await runCommand(['import', '--from', source.url, ...config, ...flags], {
+      environment,
+      output,
+    });
+    const lines = (await readFile(join(directory, 'not-copied.jsonl'), 'utf8')).split('\n').filter(Boolean);
+    return { code, ...JSON.parse(out), left: lines.map((line) => JSON.parse(line)) };
+  } catch (error) {
+    if (!(error instanceof CommandError) || !error.message.includes('ExpiredToken')) throw error;
+    return { code: error.exitCode };
+  } finally {
+    jest.restoreAllMocks();
+    source.onRequest = () => undefined;
+  }
+}
+
+const lineOf = (key, body, type) => [key, body ?? 'marker', source.isMinio ? type : ''].join(' ');
+
+/** A line for each version and delete marker, and one more for each current object. */
+async function contentsHere(Bucket) {
+  const store = storeOf(Bucket);
+  const { Versions = [], DeleteMarkers = [] } =
+    (await store.listObjectVersions({ Bucket }).catch(absent)) ?? {};
+  const lines = DeleteMarkers.map(({ Key }) => lineOf(Key));
+  for (const { Key, VersionId, IsLatest } of Versions) {
+    const { Body, ContentType } = await store.getObject({ Bucket, Key, VersionId });
+    let body = '';
+    for await (const piece of Body) body += Buffer.from(piece).toString();
+    const line = lineOf(Key, body, ContentType);
+    lines.push(line, ...(IsLatest ? [`current ${line}`] : []));
+  }
+  return lines.sort();
+}
+
+function contentsAtSource(name) {
+  const linesOf = ([key, versions]) =>
+    versions.flatMap(({ body, type }, at) => {
+      const line = lineOf(key, body, type);
+      return at === 0 && body !== undefined ? [line, `current ${line}`] : line;
+    });
+  return [...source.buckets.get(name).objects].flatMap(linesOf).sort();
+}
+
+function settingHere(Bucket, name) {
+  const method = name === 'policy' ? 'getBucketPolicy' : 'getBucketLifecycleConfiguration';
+  return storeOf(Bucket)[method]({ Bucket }).catch(absent);
+}
+
+async function expectEqual(ran, flags) {
+  const versionsIn = (lines) => lines.filter((line) => !line.startsWith('current')).length;
+  let surplus = 0;
+  for (const [name, { account }] of source.buckets) {
+    const isHere = (await storeOf(name).headBucket({ Bucket: name }).catch(absent)) !== undefined;
+    // Nothing tells the import of this account.
+    if (account === ACCOUNTS[2] && !flags.includes('--accounts') && !isHere) continue;
+    if (ran.LeftOut?.includes(name)) continue;
+    const [here, there] = [await contentsHere(name), contentsAtSource(name)];
+    expect({ name, here }).toEqual({
+      name,
+      here: flags.includes('--delete') ? there : expect.arrayContaining(there),
+    });
+    surplus += versionsIn(here) - versionsIn(there);
+    for (const setting of source.isMinio ? Object.keys(SETTINGS) : [])
+      if ((await settingHere(name, setting)) === undefined)
+        expect(ran.SettingsKept).toContainEqual({ Bucket: name, Setting: setting });
+  }
+  expect(surplus).toBe(ran.LeftHere + (ran.OnlyHere ?? 0));
+}
+
+function drawFlags(chance) {
+  return [
+    ...(chance.chance(0.7) ? ['--delete'] : []),
+    ...(!source.isMinio && chance.chance(0.5) ? ['--accounts', ACCOUNTS[2]] : []),
+  ];
+}
+
+/** The remedies that the import names lead to exit code 0. */
+async function expectCompletion(servers) {
+  const flags = ['--delete', '--overwrite', ...(source.isMinio ? [] : ['--accounts', ACCOUNTS.join()])];
+  let last = await run(servers, flags);
+  for (const { Bucket, Key, VersionId, Accept } of last.left)
+    if (Accept?.endsWith(':only-here'))
+      await storeOf(Bucket).deleteObject({ Bucket, Key, ...(VersionId && { VersionId }) });
+  if (last.code !== 0) last = await run(servers, flags);
+  expect(last).toMatchObject({ code: 0, left: [] });
+  await expectEqual(last, flags);
+}
+
+test.each(SEEDS)('the history of seed %i', async (seed) => {
+  const chance = new SeededChance(seed);
+  source = await new SourceModel(seed % 2 === 0, chance.pick([5000, 3_600_000])).start();
+  addBucket(chance);
+  // A cluster that grows has more addresses, and may lose its first one.
+  const spellings = [nats.urls[0], nats.urls[0].replace('nats://', ''), `${nats.urls[0]}/`];
+  let servers = spellings.slice(0, 1);
+  const deletedHere = [];
+  for (let round = 0; round < ROUNDS; round += 1) {
+    for (let count = chance.integer(1, 4); count > 0; count -= 1) changeSource(chance);
+    if (chance.chance(0.25)) servers = spellings.slice(chance.integer(0, 1), chance.integer(2, 3));
+    const flags = drawFlags(chance);
+    const isAtRest = disturb(chance);
+    const ran = await run(servers, flags);
+    if (isAtRest && ran.code === 0) await expectEqual(ran, flags);
+    for (const setting of deletedHere) expect(await settingHere(...setting)).toBeUndefined();
+    const [Bucket, setting] = [chance.pick([...source.buckets.keys()]), chance.pick(Object.keys(SETTINGS))];
+    if (chance.chance(0.3) && ran.code === 0 && (await settingHere(Bucket, setting)) !== undefined) {
+      await storeOf(Bucket)[`deleteBucket${SETTINGS[setting]}`]({ Bucket });
+      deletedHere.push([Bucket, setting]);
+    }
+  }
+  await expectCompletion(servers);
+});
