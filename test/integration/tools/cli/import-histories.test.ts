@@ -104,7 +104,7 @@ function changeSource(chance) {
   else source.write(name, key, chance.pick(['aaaa', 'bbbb', 'cccc']), chance.pick(['text/x-a', 'text/x-b']));
 }
 
-/** Returns whether the source stays at rest. */
+/** Returns whether the exit code counts: the source stays at rest, and the process is not killed. */
 function disturb(chance) {
   const kind = chance.pick(['none', 'none', 'error', 'error', 'interruption', 'kill', 'writes']);
   const failing = chance.pick(KEYS);
@@ -124,7 +124,7 @@ function disturb(chance) {
   // A process that is killed loses the last entries of its journal.
   if (kind === 'kill')
     for (const method of ['note', 'noteVersion']) jest.spyOn(Journal.prototype, method).mockResolvedValue();
-  return kind !== 'writes';
+  return kind !== 'writes' && kind !== 'kill';
 }
 
 async function run(servers, flags) {
@@ -246,9 +246,9 @@ test.each(SEEDS)('the history of seed %i', async (seed) => {
     for (let count = chance.integer(1, 4); count > 0; count -= 1) changeSource(chance);
     if (chance.chance(0.25)) servers = spellings.slice(chance.integer(0, 1), chance.integer(2, 3));
     const flags = drawFlags(chance);
-    const isAtRest = disturb(chance);
+    const counts = disturb(chance);
     const ran = await run(servers, flags);
-    if (isAtRest && ran.code === 0) await expectEqual(ran, flags);
+    if (counts && ran.code === 0) await expectEqual(ran, flags);
     for (const setting of deletedHere) expect(await settingHere(...setting)).toBeUndefined();
     const [Bucket, setting] = [chance.pick([...source.buckets.keys()]), chance.pick(Object.keys(SETTINGS))];
     if (chance.chance(0.3) && ran.code === 0 && (await settingHere(Bucket, setting)) !== undefined) {
