@@ -11,7 +11,7 @@ import { problemOf, type Form } from '../../support/command-spelling.ts';
 type Printed = readonly [text: string, form: Form];
 
 /** It tells users what the earlier spellings have become. */
-const HISTORY = 'docs/changelog.md';
+const HISTORY = 'docs/changelog-earlier.md';
 /** Elsewhere, `predastore` may also be the name of a user, a unit, an image or a Helm release. */
 const COMMAND_POSITION = /(^|[|;&(]|\b(sudo|until|if|do|then)|\bbin\/| --)\s*$/;
 /** The labels of hashes and signatures. */

@@ -12,6 +12,7 @@ const PAGES = [
 ];
 const FORMATS = 'docs/formats.md';
 const CHANGELOG = 'docs/changelog.md';
+const HISTORY = [CHANGELOG, 'docs/changelog-earlier.md', 'docs/earlier-releases.md'];
 const TROUBLESHOOTING = 'docs/reference/troubleshooting.md';
 /** The abbreviated hash of a commit has both digits and letters. So has the name of one algorithm. */
 const COMMIT = /(?<![\w-])(?!ed25519|\d{7}|[a-f]{7})[0-9a-f]{7}(?![\w-])/;
@@ -26,7 +27,7 @@ function linesWith(pattern: RegExp, pages: readonly string[]): string[] {
 }
 
 test('users meet "finalize" only in the upgrade page, the changelog and one remedy', () => {
-  const exempt = ['docs/guide/upgrade.md', CHANGELOG, 'docs/earlier-releases.md', FORMATS, TROUBLESHOOTING];
+  const exempt = ['docs/guide/upgrade.md', ...HISTORY, FORMATS, TROUBLESHOOTING];
   const pages = PAGES.filter((page) => !page.startsWith('docs/internals/') && !exempt.includes(page));
   expect(linesWith(/finaliz/i, pages)).toEqual([]);
   expect(linesWith(/finaliz/i, [TROUBLESHOOTING]).slice(1)).toEqual([]);
