@@ -118,21 +118,25 @@ async function faultOf(
   }
   const isDamaged = parts.damaged.has(blob.write) || shards.some(({ presence }) => presence === 'damaged');
   const columns = { start: 0, end: shardBytes(shapeOf(blob), 0) };
-  if (isDamaged && (await hasCorruptColumns(parts, { blob, shards }, columns)))
-    return { kind: 'partly-lost', waitingFor };
-  if (spareOf(blob, shards, ({ presence }) => presence === 'stored' || presence === 'damaged') >= 0)
-    return undefined;
+  const lacksMoreThan = async (spare: number): Promise<boolean> =>
+    isDamaged && (await hasCorruptColumns(parts, { spare, shards }, columns));
+  if (await lacksMoreThan(blob.m)) return { kind: 'partly-lost', waitingFor };
   const unknown = shards.filter(({ presence }) => presence === 'unknown');
+  const hasEnough =
+    spareOf(blob, shards, ({ presence }) => presence === 'stored' || presence === 'damaged') >= 0;
+  // A corrupt fragment may need the shard of a node that does not answer.
+  if (hasEnough && (unknown.length === 0 || !(await lacksMoreThan(blob.m - unknown.length))))
+    return undefined;
   return { kind: 'unavailable', waitingFor: [...new Set(unknown.map(({ node }) => node))] };
 }
 
 /**
- * Whether too many shards are absent or corrupt in the same fragment of this range. Shards that are corrupt
- * in different places can stand in for each other, so a range that fails is halved.
+ * Whether more than `spare` shards are absent or corrupt in the same fragment of this range. Shards that are
+ * corrupt in different places can stand in for each other, so a range that fails is halved.
  */
 async function hasCorruptColumns(
   parts: ProbeParts,
-  { blob, shards }: { readonly blob: BlobRecord; readonly shards: readonly Shard[] },
+  { spare, shards }: { readonly spare: number; readonly shards: readonly Shard[] },
   { start, end }: ByteRange,
 ): Promise<boolean> {
   const failing: Shard[] = [];
@@ -141,11 +145,11 @@ async function hasCorruptColumns(
     if (own.end <= start || shard.presence === 'unknown') continue;
     if (shard.presence === 'absent' || (await isCorrupt(parts.shards, shard, own))) failing.push(shard);
   }
-  if (failing.length <= blob.m) return false;
+  if (failing.length <= spare) return false;
   const fragments = Math.ceil((end - start) / FRAGMENT_BODY_BYTES);
   if (fragments === 1) return true;
   const middle = start + Math.ceil(fragments / 2) * FRAGMENT_BODY_BYTES;
-  const rest = { blob, shards: failing };
+  const rest = { spare, shards: failing };
   return (
     (await hasCorruptColumns(parts, rest, { start, end: middle })) ||
     hasCorruptColumns(parts, rest, { start: middle, end })

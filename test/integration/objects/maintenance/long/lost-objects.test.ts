@@ -222,6 +222,10 @@ test('corrupt shards make an object lost only where they are corrupt in the same
   expect(await discard({ bucket: Bucket }, corruptAt(100_001, 100_000))).toMatchObject([
     { state: 'lost', partly_readable: true, outcome: 'kept' },
   ]);
+  const silent = (await recordOf(Bucket, 'key')).blobs[0].nodes[2];
+  shards.fault(silent, { down: true });
+  expect(await list(Bucket, corruptAt())).toEqual([]);
+  expect(await list(Bucket, corruptAt(10))).toMatchObject([{ state: 'unavailable', waiting_for: [silent] }]);
 });
 
 test('a write between the check and the commit stays', async () => {
