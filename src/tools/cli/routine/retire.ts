@@ -36,6 +36,8 @@ interface Departure {
   readonly id: NodeId;
   /** The operator says that the machine is permanently lost. */
   readonly isLost: boolean;
+  /** The node that has joined in its place during this command. */
+  readonly successor?: NodeId | undefined;
 }
 
 export function retire(input: Input<typeof NODE>): Promise<number> {
@@ -52,7 +54,7 @@ export function retire(input: Input<typeof NODE>): Promise<number> {
     if (isReplacing && member?.state === 'draining')
       printMessage(`Node ${id} is draining already, so this command waits for no new machine.`);
     const successor = awaitsSuccessor ? await untilJoined(departure, member, access, flags) : undefined;
-    await takeOut(departure, member);
+    await takeOut({ ...departure, successor }, member);
     reportEvent(flags, { node: id, removed: true, successor }, [
       `Node ${id} is removed${successor === undefined ? '' : `, and node ${successor} has replaced it`}.`,
       'Run "predastore reset" on its machine, if that still works, to stop the node and delete its data and keys.',
@@ -106,7 +108,7 @@ async function requireSilenceAsStated({ calls, id, isLost }: Departure): Promise
 async function requireNothingLost(departure: Departure): Promise<void> {
   const { calls, id, isLost } = departure;
   if (isLost) {
-    const reason = await whyNeeded(calls, id);
+    const reason = await whyNeeded(departure);
     if (reason !== undefined)
       throw new CommandError(
         EXIT.failed,
@@ -124,9 +126,10 @@ async function requireNothingLost(departure: Departure): Promise<void> {
 }
 
 /** Says why objects may need a silent node. A verdict without an outage does not prove that none does. */
-async function whyNeeded(calls: NodeCalls, id: NodeId): Promise<string | undefined> {
+async function whyNeeded({ calls, id, successor }: Departure): Promise<string | undefined> {
   const { state, summary } = await healthAfterElection(calls);
-  if (state === 'unavailable') return summary;
+  // A successor rebuilds the writes that missed the lost node, which the verdict counts as a second fault.
+  if (state === 'unavailable' && successor === undefined) return summary;
   printMessage(`Checking that every object can be read without node ${id}.`);
   try {
     let after = '';

@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { PredastoreError } from '../../../../src/base/core/errors.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
+import { ClusterAccess } from '../../../../src/tools/cli/commands/cluster-access.ts';
 import { NodeCalls } from '../../../../src/tools/cli/commands/node-calls.ts';
 import { untilDrained } from '../../../../src/tools/cli/commands/ring-calls.ts';
 import { rs } from '../../../../src/tools/cli/commands/rs.ts';
@@ -81,6 +82,49 @@ test('node retire --force removes a node that no object waits for', async () => 
   expect(await retire({ subcommand: 'retire', args: ['4'], flags: { nats, force: true } })).toBe(0);
   expect(changes).toEqual(['remove']);
 });
+
+test.each([
+  [2, ['remove']],
+  [4, []],
+])(
+  'after the join of node replace --force, an object that waits for node %i decides',
+  async (node, expected) => {
+    let hasJoined = false;
+    const changes = [];
+    const ring = { nodes: [...IDS, 5].map((id) => ({ node: id, state: 'active', domain: '' })) };
+    const token = { id: 'a'.repeat(16), secret: 'b'.repeat(48), caSha256: 'c'.repeat(64), expiresMs: 1 };
+    jest.spyOn(ClusterAccess.prototype, 'withClusterKey').mockResolvedValue({ token, request: {} });
+    const replies = {
+      AdminCreateJoinToken: () => ({ endpoints: [{ host: '127.0.0.1', port: 1 }] }),
+      AdminJoinTokens: () => {
+        hasJoined = true;
+        return { tokens: [{ id: token.id, node: 5 }] };
+      },
+      // The new node rebuilds the writes that missed node 4, which the verdict counts as a second fault.
+      AdminHealth: () => ({
+        state: hasJoined ? 'unavailable' : 'degraded',
+        summary: '',
+        reasons: [],
+        caught_up: true,
+      }),
+      AdminListLost: () => ({ objects: hasJoined ? [{ waiting_for: [node] }] : [], next: '' }),
+      AdminStatus: () => ({}),
+    };
+    connect({
+      report: async (id) => (id === 4 ? undefined : { ...ring, cluster_version: 5 }),
+      askAny: async (name) => replies[name](),
+      ask: async (_node, _name, { action }) => {
+        if (action !== undefined) changes.push(action);
+        return answerOf(ring);
+      },
+    });
+    const outcome = await retire({ subcommand: 'replace', args: ['4'], flags: { nats, force: true } }).catch(
+      String,
+    );
+    expect(outcome).toEqual(node === 4 ? expect.stringContaining('cannot be read without node 4') : 0);
+    expect(changes).toEqual(expected);
+  },
+);
 
 test('node retire refuses a node with a held disk', async () => {
   const changes = cluster({ status: () => ({ disks: [{ held: 'other metadata' }] }) });
