@@ -1,9 +1,10 @@
 // Determines the buckets that an import copies, with their owners, and those that it leaves out.
 
+import { isPredastoreError } from '../../../../base/core/errors.ts';
 import { ACCOUNT_ID_PATTERN } from '../../../../base/core/ids.ts';
 import type { BucketConfig } from '../../../../contracts/config/config.ts';
+import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import { misuse } from '../../command.ts';
-import { SourceError } from './failures.ts';
 import { accountsOfKeys, systemKeyOf, tenantsOf, type ImportOptions } from './import-options.ts';
 import type { S3Source } from './s3-source.ts';
 
@@ -45,8 +46,8 @@ export async function otherBuckets(
     const names = all.map(({ name }) => name).filter((name) => !planned.includes(name));
     return { names, isComplete: knowsAccounts };
   } catch (error) {
-    // A key for some buckets need not be allowed to list the others.
-    if (!(error instanceof SourceError)) throw error;
+    // A key for some buckets need not be allowed to list the others, and a proxy may serve only their paths.
+    if (!isPredastoreError(error) && !isS3Error(error)) throw error;
     return { names: [], isComplete: false };
   }
 }
