@@ -213,7 +213,24 @@ export class KmsKeys implements KmsSecrets, KeyService, SecretSource {
     if (changed === undefined) throw invalidRequest(`there is no key ${found.id}`);
     this.#deletion.observe();
     this.#parts.logger.info('A KMS key was changed', { id: found.id, action, state: changed.state });
+    // Each node saves its copy when asked, and `s3d rotate-key` judges by that copy.
+    if (changed.guard === undefined && [...next.rewrapped].some(([before, after]) => before !== after))
+      await this.#parts.copies.restore(found.id);
+    if (action === 'rotate') this.#requireRewrapped(changed);
     return changed;
+  }
+
+  /**
+   * Success permits the operator to discard the old cluster key. The new secret stays, so that a key whose
+   * earlier secrets are lost still encrypts.
+   */
+  #requireRewrapped({ id, secrets, guard: vaultKey }: KmsKeyRecord): void {
+    if (vaultKey !== undefined) return;
+    const left = secrets.filter((wrapped) => this.#parts.cipher.decrypt(id, wrapped) === undefined).length;
+    if (left === 0) return;
+    throw invalidRequest(
+      `key ${id} has a new secret, but this node cannot decrypt ${left} of its earlier ones. Keep the old cluster key. Start every node with it as --previous-encryption-key-file, and rotate the key again.`,
+    );
   }
 
   readonly use = async ({

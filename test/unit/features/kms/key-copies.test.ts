@@ -105,7 +105,7 @@ test('after a change of the cluster key, a secret needs the old one only until a
   const cipher = new SecretCipher(systemRandom.bytes(32));
   expect(() => restartWith({ cipher }).secretOf(first.kms)).toThrow('--previous-encryption-key-file');
   expect(nodes[1].kms.lacksSecretOf(first, [])).toBe(false);
-  await rotate(first.id);
+  await expect(rotate(first.id)).rejects.toThrow('cannot decrypt 1 of its earlier ones');
   const second = await encrypt();
 
   expect(restartWith({ cipher, previousCipher: metadata.cipher }).secretOf(first.kms)).toEqual(first.secret);
