@@ -13,7 +13,8 @@ import { watchCertificateFiles } from '../net/pki/served-certificate.ts';
 import { loadNodeKey } from '../net/transport/node-key.ts';
 import { dataDirectoryOf } from '../storage/data-directory/data-directory.ts';
 import { loadNodeKeys, zeroizeKeys } from '../storage/data-directory/node-keys.ts';
-import { requireKeyOfDisks } from '../storage/disks/stored-disks.ts';
+import { requireClusterKeyOfDisks } from '../storage/disks/cluster-key-of-disks.ts';
+import { pathsWithoutProblem, requireKeyOfDisks, storedDisks } from '../storage/disks/stored-disks.ts';
 
 /** Rejects as a start would if the copy of the cluster record, a key or the certificate cannot be used. */
 export async function checkStart(settings: NodeSettings, runtime: Runtime): Promise<void> {
@@ -40,7 +41,9 @@ export async function checkKeys(
   if (pathExists(directory.nodeKeyFile)) await loadNodeKey(directory.nodeKeyFile);
   const keys = await loadNodeKeys(settings, directory);
   try {
-    await requireKeyOfDisks(directory, keys, stores);
+    const present = stores ?? pathsWithoutProblem(await storedDisks(directory));
+    await requireKeyOfDisks(directory, keys, present);
+    if (inUse === undefined) await requireClusterKeyOfDisks(present, keys);
     if (inUse?.equals(fingerprintOf(keys.clusterKey)) === false)
       throw new PredastoreError('invalid-key-file', `${keys.clusterKeyFile} is not the cluster key in use`);
   } finally {

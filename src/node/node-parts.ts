@@ -1,6 +1,7 @@
 // Starts the components that connect a node to its cluster, in dependency order: bus, metadata, disks and
 // shard transport. It then starts the services (node-services.ts). This module contains only wiring.
 
+import { checkClusterKey } from './check-cluster-key.ts';
 import type { Bus } from '../net/bus/connection.ts';
 import { natsNodes, storageNodes, type StorageNode } from '../contracts/config/config.ts';
 import { present } from '../base/core/assert.ts';
@@ -401,6 +402,7 @@ export class NodeParts {
       () => startTransport({ config, nodeKey, membership: mayConnect, links }, this.#runtime),
       (started) => started.close(),
     );
+    await checkClusterKey(this.#directory, keys, metadata);
     const scheduler = createScheduler(config, this.#runtime);
     const disks = await this.#parts.run('segments', () =>
       startDisks(

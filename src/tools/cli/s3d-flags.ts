@@ -84,8 +84,12 @@ export const S3D_COMMANDS = {
     options: { '--timeout TIME': 'then exit with 1; default 10m', '--json': 'print JSON' },
   },
   'rotate-key': {
-    summary: 'switch to the new key in the encryption key file',
-    options: { '--json': 'print JSON' },
+    summary: 'switch to a new key, and say which earlier keys the node still needs',
+    options: {
+      '--new-key FILE': 'make this the encryption key, and keep the old one',
+      '--new-cluster-key FILE': 'make this the cluster key of a stopped node, and keep the old one',
+      '--json': 'print JSON',
+    },
   },
   'rebuild-index': {
     summary: 'rebuild the shard index of a stopped node from its sidecars',

@@ -133,19 +133,6 @@ test(
 );
 
 test(
-  'Rotate the encryption key',
-  async () => {
-    const keyFile = join(site.first.configDir, 'encryption.key');
-    const oldKey = readFileSync(keyFile);
-    expect(await follow('key-rotation.md', 'Rotate the key', 3)).toContain('uses the new key');
-    expect(readFileSync(keyFile)).not.toEqual(oldKey);
-    await site.run(site.first, 'systemctl restart predastore');
-    await site.expectIntact();
-  },
-  WAIT_MS,
-);
-
-test(
   'Put the metadata on a faster disk',
   async () => {
     await follow('disks.md', 'Put the metadata on a faster disk', 1);

@@ -14,7 +14,7 @@ import { NODE_FILES } from '../installed-node.ts';
 import type { NodeSetup } from './node-setup.ts';
 
 /** 40 characters, like a secret key of AWS. */
-const SECRET_BYTES = 20;
+export const ADMIN_SECRET_BYTES = 20;
 /** The `[[auth]]` entry of a new cluster. The keys of this account may use the console and the admin API. */
 export const FIRST_KEY = {
   access_key_id: 'admin',
@@ -92,7 +92,7 @@ export async function setUpFirstNode(
   const key = given ?? runtime.random.bytes(MASTER_KEY_BYTES);
   const files = new Map<string, string | Buffer>([
     [NODE_FILES.encryptionKey, key],
-    [FIRST_KEY.secret_access_key_file, `${runtime.random.bytes(SECRET_BYTES).toString('hex')}\n`],
+    [FIRST_KEY.secret_access_key_file, `${runtime.random.bytes(ADMIN_SECRET_BYTES).toString('hex')}\n`],
     [NODE_FILES.ca, await s3AuthorityPem(key)],
     [
       NODE_FILES.config,
