@@ -84,7 +84,6 @@ export class KmsKeys implements KmsSecrets, KeyService, SecretSource {
 
   start(): void {
     const { clock, logger } = this.#parts;
-    this.#deletion.observe({ isStart: true });
     this.#task = new Task({
       name: 'deleting KMS keys that are due',
       clock,
@@ -211,7 +210,6 @@ export class KmsKeys implements KmsSecrets, KeyService, SecretSource {
         : NO_SECRETS;
     const changed = await this.#parts.keys.change(found.id, (before) => this.#changed(before, request, next));
     if (changed === undefined) throw invalidRequest(`there is no key ${found.id}`);
-    this.#deletion.observe();
     this.#parts.logger.info('A KMS key was changed', { id: found.id, action, state: changed.state });
     // Each node saves its copy when asked, and `s3d rotate-key` judges by that copy.
     if (changed.guard === undefined && [...next.rewrapped].some(([before, after]) => before !== after))

@@ -1,5 +1,7 @@
 import { expect, jest, test } from '@jest/globals';
 import { SecretCipher } from '../../../../src/auth/secret-cipher.ts';
+import { Timeline } from '../../../../src/cluster/time/timeline.ts';
+import { DeletionGate } from '../../../../src/objects/deletion-gate.ts';
 import { kmsNodes } from '../../../support/kms-nodes.ts';
 import { holdGate } from '../../../support/open-gate.ts';
 
@@ -66,12 +68,60 @@ test('a deletion that a wrong clock has scheduled a year ahead gets a new period
   expect((await listed()).state).toBe('deleted');
 });
 
-test.each([6, 7.5, 30])('a jump of all clocks by %d days does not shorten the wait', async (days) => {
-  const { skew, clock, listed } = await pending(7);
-  skew.nodeMs = skew.trustedMs = days * DAY_MS;
+/** A key with a period of seven days, on a machine that has the trusted time of a real node. */
+async function pendingOnMachine() {
+  const { start, clock, skew, rows } = kmsNodes();
+  const wall = { nowMs: () => clock.nowMs() + skew.nodeMs, monotonicMs: () => clock.monotonicMs() };
+  let saved = { provenMs: 0, gaps: [] };
+  let key;
+  /** Starts the machine, and stops it after so many days. Returns the record of the key. */
+  const run = async (days, meanwhile = () => {}) => {
+    const time = new Timeline(wall, saved, () => {});
+    const kms = start({ time, gate: new DeletionGate(time) });
+    kms.start();
+    if (key === undefined) {
+      [{ key_id: key }] = (await kms.answer({ action: 'create', account })).keys;
+      await kms.answer({ action: 'delete', key, days: 7 });
+    }
+    meanwhile();
+    await clock.advance(days * DAY_MS);
+    await kms.stop();
+    saved = time.saved;
+    return rows.get(key);
+  };
+  return { run, skew };
+}
+
+test.each([
+  [12, 12],
+  [4, 20],
+  [8, 20 * 24],
+])('a machine that runs for %d hours and is off for %d keeps the date of a key', async (on, off) => {
+  const { run, skew } = await pendingOnMachine();
+  let key = await run(on / 24);
+  const { deletes } = key;
+  for (let starts = 1; starts <= 10 && key.state === 'deleting'; starts += 1) {
+    skew.nodeMs += (off / 24) * DAY_MS;
+    key = await run(on / 24);
+    if (starts * (on + off) + on < 7 * 24) expect(key.state).toBe('deleting');
+  }
+  expect(key).toMatchObject({ state: 'deleted', deletes });
+});
+
+test.each([40, 365])('a clock that jumps by %d days does not shorten the wait', async (days) => {
+  const { run, skew } = await pendingOnMachine();
+  expect((await run(3, () => (skew.nodeMs = days * DAY_MS))).state).toBe('deleting');
+  expect((await run(3.9)).state).toBe('deleting');
+  expect((await run(0.2)).state).toBe('deleted');
+});
+
+test('a deletion that an earlier release has dated a year back gets its whole period', async () => {
+  const { key, rows, clock, listed } = await pending(7);
+  const { waitDays: _waitDays, ...record } = rows.get(key);
+  rows.set(key, { ...record, deletes: new Date(-358 * DAY_MS).toISOString() });
   await clock.advance(6.9 * DAY_MS);
   expect((await listed()).state).toBe('deleting');
-  await clock.advance(3.2 * DAY_MS);
+  await clock.advance(0.3 * DAY_MS);
   expect((await listed()).state).toBe('deleted');
 });
 
@@ -83,17 +133,6 @@ test('a key that is long overdue at a start gets a new waiting period', async ()
   const deletes = new Date(50 * DAY_MS).toISOString();
   expect(await listed(again)).toMatchObject({ state: 'deleting', deletes });
   await clock.advance(9.9 * DAY_MS);
-  expect((await listed(again)).state).toBe('deleting');
-  await clock.advance(0.2 * DAY_MS);
-  expect((await listed(again)).state).toBe('deleted');
-});
-
-test('a node that starts on the date of a key deletes it a day later', async () => {
-  const { kms, again, clock, listed } = await pending(7);
-  await kms.stop();
-  await clock.advance(7 * DAY_MS);
-  again.start();
-  await clock.advance(0.9 * DAY_MS);
   expect((await listed(again)).state).toBe('deleting');
   await clock.advance(0.2 * DAY_MS);
   expect((await listed(again)).state).toBe('deleted');
