@@ -33,6 +33,7 @@ export function startKms(node: MetadataContext, { clock, random, logger, metrics
     gate,
     copies,
     outdatedMirrors,
+    disks: node.keyDisks,
     directories: { ...directory, natsStore: natsStoreOf(directory.nats) },
     needsBackup: () => storageNodes(config).length === 1 && config.maintenance.copies.enabled,
     hasOtherNatsServers: () =>

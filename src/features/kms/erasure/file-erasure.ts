@@ -1,7 +1,8 @@
-// Erases deleted KMS keys from metadata backups and from whatever was set aside in the data directory.
+// Erases deleted KMS keys from metadata backups and from every other file that the node does not use.
 //
 // Such a file may be the only copy of other records. Backups and intact views are therefore rewritten with
-// only the deleted keys changed. Every other file is searched, left as it is, and reported.
+// only the deleted keys changed. Every other file is searched, left as it is, and reported. What cannot be
+// searched is reported for every key.
 
 import { readdir, readFile, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
@@ -14,6 +15,9 @@ import {
   type DeletedKeys,
   type KeyErasureSteps,
 } from '../../../metadata/space/key-erasure.ts';
+import { MIRROR_FILE } from '../../../cluster/disks/mirror/mirror-format.ts';
+import { isSystemEntry } from '../../../storage/data-directory/system-entries.ts';
+import type { KeyDisk } from '../../../storage/disks/disk-key-files.ts';
 import { FORMAT_9_FILE } from '../../../metadata/rows/view-upgrade.ts';
 import { kmsKeySubject } from '../../../metadata/subjects.ts';
 import { systemFiles } from '../../../base/platform/files.ts';
@@ -26,6 +30,11 @@ import { filesBelow, KeySearch, versionOfFile } from './key-search.ts';
 /** Corrupt pages can make LMDB end the process, which must not happen at every start. */
 const INTERRUPTIONS_MAX = 2;
 const REMEDY = 'It may be the only copy of other records; move it to protected storage.';
+/** These hold no key records. Locks must stay unopened, and reports name keys without their secrets. */
+const WITHOUT_RECORDS =
+  /(?:[-/]lock|\/lock\.mdb|-erasing|\/space-reserve|\.(?:json|seg|idx|log(?:\.[\d.]+)?))$/;
+/** The mark in the name of whatever a node or a procedure of the manual moves aside. */
+const ASIDE = '.aside';
 
 export interface ErasedDirectories {
   /** The data directory of the node. */
@@ -33,6 +42,8 @@ export interface ErasedDirectories {
   /** The directory that holds `nats` and `view`; absent: the data directory. */
   readonly metadata?: string;
   readonly natsStore: string;
+  /** The first disk. */
+  readonly segments?: string;
   readonly metadataCopies: string;
 }
 
@@ -47,6 +58,8 @@ export interface Remainder {
 export interface FileErasureParts extends Pick<Runtime, 'clock' | 'logger' | 'spaceAccounts'> {
   readonly steps: KeyErasureSteps;
   readonly directories: ErasedDirectories;
+  /** The other disks. */
+  readonly disks?: () => readonly KeyDisk[];
   readonly signal: AbortSignal;
 }
 
@@ -72,7 +85,8 @@ export class FileErasure {
   async erase(deleted: DeletedKeys): Promise<readonly Remainder[]> {
     const outcomes = new Map<string, Outcome>();
     const others: string[] = [];
-    for (const path of [...(await this.#oldBackups(deleted)), ...(await this.#filesSetAside())]) {
+    const unused = await this.#unusedFiles();
+    for (const path of [...(await this.#oldBackups(deleted)), ...unused]) {
       const rewrite = this.#rewriterOf(path);
       if (rewrite === undefined) others.push(path);
       else outcomes.set(path, await this.#rewrite(path, rewrite, deleted));
@@ -81,6 +95,10 @@ export class FileErasure {
     const remainders = [...outcomes.values()].flatMap(({ remainder }) => remainder ?? []);
     for (const [path, ids] of await this.#search.search(others, deleted))
       remainders.push({ text: `${path} names the key and cannot be rewritten. ${REMEDY}`, ids });
+    // A mirror is encrypted, so the search finds nothing in it.
+    const mirrors = unused.filter((path) => basename(path).startsWith(MIRROR_FILE));
+    for (const path of [...mirrors, ...(await this.#setAsideElsewhere())])
+      remainders.push({ text: `${path} may hold the key and cannot be rewritten. ${REMEDY}` });
     return [...remainders, ...(await this.#unfinishedBackups())];
   }
 
@@ -155,22 +173,36 @@ export class FileErasure {
       .map((path) => ({ text: `The metadata backup ${path} is not finished; the next backup removes it.` }));
   }
 
-  /** What nodes and the recovery procedures of the manual leave behind. */
-  async #filesSetAside(): Promise<readonly string[]> {
-    const { steps, directories } = this.#parts;
-    const roots = new Set([directories.path, directories.metadata ?? directories.path]);
-    const files = [...(await filesBelow(dirname(steps.viewPath)))];
-    for (const root of roots) files.push(...(await filesBelow(join(root, 'rebuild'))));
-    for (const parent of [...roots, dirname(directories.natsStore)])
-      for (const name of (await ifExists(readdir(parent))) ?? [])
-        if (/^(?:view|nats|store)\.aside-/.test(name)) files.push(...(await filesBelow(join(parent, name))));
-    // KeyCopies erases its own files, which must have only one writer.
-    const copies = keyFilesDirectory(directories.path);
-    return files.filter(
-      (path) =>
-        path !== steps.viewPath &&
-        dirname(path) !== copies &&
-        !/(?:-lock|-erasing|\.log(?:\.[\d.]+)?)$/.test(path),
-    );
+  /** All files of the data and metadata directories, apart from those that the node uses. */
+  async #unusedFiles(): Promise<readonly string[]> {
+    const { steps, directories, disks } = this.#parts;
+    const { path, metadata = path, natsStore, metadataCopies, segments } = directories;
+    // Each of these is erased by its own rule. The files of KeyCopies must have only one writer.
+    const used = new Set([steps.viewPath, natsStore, metadataCopies, keyFilesDirectory(path), segments]);
+    for (const disk of disks?.() ?? []) used.add(disk.path);
+    const isSkipped = (entry: string): boolean => used.has(entry) || isSystemEntry(basename(entry));
+    const files: string[] = [];
+    // The last two may be symbolic links.
+    for (const root of new Set([path, metadata, dirname(steps.viewPath), dirname(natsStore)]))
+      files.push(...(await filesBelow(root, isSkipped)));
+    return [...new Set(files)].filter((file) => !WITHOUT_RECORDS.test(file));
+  }
+
+  /** Earlier data directories of the node, and what was moved aside on its disks. */
+  async #setAsideElsewhere(): Promise<readonly string[]> {
+    const { directories, disks } = this.#parts;
+    const { path, segments } = directories;
+    const setAsideIn = async (parent: string, listing: Promise<readonly string[]>, prefix = '') =>
+      ((await ifExists(listing)) ?? [])
+        .filter((name) => name.startsWith(prefix) && name.includes(ASIDE))
+        .map((name) => join(parent, name));
+    const found = await setAsideIn(dirname(path), readdir(dirname(path)), `${basename(path)}.`);
+    const others = disks?.() ?? [];
+    if (segments !== undefined && others.every((disk) => disk.path !== segments))
+      found.push(...(await setAsideIn(segments, readdir(segments))));
+    // The report of the mirrors names a failed disk.
+    for (const disk of others.filter(({ store }) => store !== undefined))
+      found.push(...(await setAsideIn(disk.path, disk.guard(disk.files.readdir(disk.path)))));
+    return found;
   }
 }

@@ -19,13 +19,17 @@ const PATTERNS = {
 } as const;
 
 /** The regular files below a directory; none if it does not exist. */
-export async function filesBelow(directory: string): Promise<readonly string[]> {
+export async function filesBelow(
+  directory: string,
+  isSkipped?: (path: string) => boolean,
+): Promise<readonly string[]> {
   const entries = await ifExists(readdir(directory, { withFileTypes: true }));
   const files: string[] = [];
   for (const entry of entries ?? []) {
     const path = join(directory, entry.name);
+    if (isSkipped?.(path) === true) continue;
     if (entry.isFile()) files.push(path);
-    if (entry.isDirectory()) files.push(...(await filesBelow(path)));
+    if (entry.isDirectory()) files.push(...(await filesBelow(path, isSkipped)));
   }
   return files;
 }

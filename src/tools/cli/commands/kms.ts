@@ -22,7 +22,7 @@ Erasure does not reach:
   - your backups and snapshots, and disks of removed nodes: with the cluster key they still decrypt
   - replicas at other sites, which have their own keys and stay readable
   - blocks that the file system has freed or an SSD has remapped, swap and core dumps
-  - damaged or old-format views, damaged metadata copies, and NATS stores that were moved aside
+  - files that are damaged, outdated or moved aside, which \`predastore kms list\` names
 NATS servers outside the storage nodes are truncated, but their files are not checked.`;
 /** A query has no action. */
 const ACTIONS: Readonly<Partial<Record<Input<typeof KMS>['subcommand'], Request['action']>>> = {

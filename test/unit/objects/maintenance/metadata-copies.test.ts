@@ -2,7 +2,7 @@
 
 import { copyFile, mkdir, mkdtemp, open, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { composeWriteId, nodeId } from '../../../../src/base/core/ids.ts';
 import { StreamLineage } from '../../../../src/metadata/recovery/stream-lineage.ts';
@@ -420,6 +420,44 @@ test('files from before a restore keep a key whose deletion was cancelled in the
   expect(await holders()).toEqual([true, true]);
   expect(await erase({ ...DELETED, cancellations: 1 })).toEqual([]);
   expect(await holders()).toEqual([false, false]);
+});
+
+test('the erasure names every file that was moved aside or left behind, and none that is in use', async () => {
+  const id = '0a1b2c3d-0000-4000-8000-000000000000';
+  const left = [
+    'node-1.1700000000.aside/',
+    'node-1/view.from-mirror/unfinished',
+    'node-1/nats/store.aside-1/1.blk',
+    'node-1/any-later-name',
+    'node-1/segments/metadata-mirror.aside-7',
+    'node-1/segments.old/metadata-mirror',
+    'disk2/metadata-mirror.aside-7',
+  ];
+  const used = [
+    ...['node-1.peers/2', 'node-10.aside/view', 'node-1/rebuild-report.json', 'node-1/nats/store/1.blk'],
+    ...['node-1/rebuild/kms-keys/0a.copy', 'node-1/segments/metadata-mirror', 'disk2/metadata-mirror'],
+  ];
+  const base = join(directory, 'base');
+  for (const name of [...left, ...used]) {
+    await mkdir(dirname(join(base, `${name}x`)), { recursive: true });
+    if (!name.endsWith('/'))
+      await writeFile(join(base, name), name.includes('/metadata-m') ? 'encrypted' : id);
+  }
+  const path = join(base, 'node-1');
+  const disk = { path: join(base, 'disk2'), store: {}, files: systemFiles, guard: (work) => work };
+  const remainders = await new FileErasure({
+    ...{ clock: systemClock, logger: silentLogger, signal, disks: () => [disk] },
+    steps: { viewPath: join(path, 'view', 'view-10.lmdb') },
+    directories: {
+      path,
+      natsStore: join(path, 'nats', 'store'),
+      segments: join(path, 'segments'),
+      metadataCopies: join(path, 'metadata-copies'),
+    },
+  }).erase({ records: [{ ...DELETED, id }], fingerprint: 'keys', revision: 9 });
+  expect(remainders.map(({ text }) => text.split(' ')[0]).sort()).toEqual(
+    left.map((name) => resolve(base, name)).sort(),
+  );
 });
 
 const compactView = () =>
