@@ -1,7 +1,8 @@
 // `predastore reset` on machines that have joined and never started.
 
 import { spawnSync } from 'node:child_process';
-import { readdirSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/base/core/ids.ts';
 import { readLayoutCopy, writeLayoutCopy } from '../../../src/cluster/layout/layout-copy.ts';
@@ -45,3 +46,23 @@ test.each([
   },
   120_000,
 );
+
+test('a reset deletes the copies of its keys, and does not begin beside any other key', async () => {
+  const { id, directory, basePath, configFile } = await bench.join(5, await bench.token());
+  const data = dataDirectoryOf(basePath, nodeId(id));
+  await writeLayoutCopy(data, { ...readLayoutCopy(data, loadConfig(configFile)), removed: [id] });
+  const command = [PREDASTORE, 'reset', '--yes', '--config-dir', directory];
+  const reset = () => spawnSync(process.execPath, command, { encoding: 'utf8' });
+  mkdirSync(join(directory, 'old'));
+  for (const name of ['new.key', '.copy', 'old/any-name'])
+    copyFileSync(join(directory, 'encryption.key'), join(directory, name));
+  writeFileSync(join(directory, 'password'), 'p'.repeat(32));
+  const earlier = join(directory, 'before-june');
+  writeFileSync(earlier, Buffer.alloc(32, 200));
+  const before = readdirSync(directory);
+  expect(reset()).toMatchObject({ status: 1, stderr: expect.stringContaining(`rotation: ${earlier}. `) });
+  expect(readdirSync(directory)).toEqual(before);
+  rmSync(earlier);
+  expect(reset()).toMatchObject({ status: 0 });
+  expect(readdirSync(directory, { recursive: true }).sort()).toEqual(['old', 'password']);
+}, 120_000);

@@ -6,6 +6,8 @@
 //      has the label of this node and cluster.
 //   3. The cluster record, the keys and the configuration go last. Until they are gone, a marker file names
 //      them and stands for the proof of removal, so an interrupted reset can be repeated.
+//   4. No key stays. Copies of the node's keys are deleted with them. Any other key may be the last copy of
+//      an earlier one, so the reset does not begin until the operator has moved or deleted it.
 
 import { existsSync } from 'node:fs';
 import { readdir, readFile, rm, stat } from 'node:fs/promises';
@@ -62,6 +64,7 @@ import { KEYS_DIRECTORY } from '../../../storage/disks/disk-key-files.ts';
 import { confirm } from '../commands/confirm.ts';
 import { NodeCalls } from '../commands/node-calls.ts';
 import { printMessage } from '../terminal.ts';
+import { leftKeys, pathsBelow } from './left-keys.ts';
 
 /** The state of the node is about to be deleted, so its NATS server need not finish saving it. */
 const STOP_MS_MAX = 60_000;
@@ -74,6 +77,7 @@ const SETUP_VARIABLES = [
   'PREDASTORE_NODE',
   'PREDASTORE_BASE_PATH',
   'PREDASTORE_CLUSTER_KEY_FILE',
+  'PREDASTORE_PREVIOUS_ENCRYPTION_KEY_FILE',
   JOURNAL_FORMAT_VARIABLE,
 ];
 /** In the configuration directory. Each line is the name of a file there that is to be deleted. */
@@ -201,14 +205,30 @@ async function deletionsOf(node: RemovedNode): Promise<Deletions> {
     ![...paths, join(directory, NODE_FILES.environment), join(directory, MARKER_FILE)].includes(path) &&
     !isHarmlessEntry(basename(path)) &&
     ![directory, basePath].some((kept) => `${kept}/`.startsWith(`${path}/`));
-  const others = [...(await pathsIn(directory)), ...(await pathsIn(basePath))].filter(isInTheWay);
+  const entries = [...(await pathsIn(directory)), ...(await pathsIn(basePath))];
+  const nested = (await pathsIn(directory)).filter(isInTheWay).map(pathsBelow);
+  const candidates = [...entries, ...(await Promise.all(nested)).flat()].filter(
+    (one) => !paths.includes(one),
+  );
+  const { copies, unknown } = await leftKeys(settings, [...new Set(candidates)]);
+  if (unknown.length > 0) throw unknownKeys(unknown);
+  // The marker names only files of the configuration directory, so the other copies go first.
+  paths.unshift(...copies.filter((path) => dirname(path) !== directory));
+  paths.push(...copies.filter((path) => dirname(path) === directory));
   return {
     paths: [...new Set(paths)].filter((path) => existsSync(path)),
     notes: [
       ...outside.notes,
-      ...others.map((path) => `${path} is kept. Move it away before the machine joins.`),
+      ...entries.filter(isInTheWay).map((path) => `${path} is kept. Move it away before the machine joins.`),
     ],
   };
+}
+
+function unknownKeys(paths: readonly string[]): CommandError {
+  return new CommandError(
+    EXIT.failed,
+    `this machine has keys that the node does not use, probably from a key rotation: ${paths.join(', ')}. They may open the cluster or its backups, and may be the last copies, so nothing was deleted. Move them to protected storage or delete them, and repeat the command.`,
+  );
 }
 
 /** The disks and the metadata directory, which may be on other file systems than the data directory. */
@@ -227,7 +247,7 @@ async function outsideDeletionsOf(node: RemovedNode): Promise<Deletions> {
     }
     const names = await readdir(disk);
     const isCopyOf = (own: string, name: string): boolean =>
-      name.startsWith(`${own}.`) && name.endsWith('.new');
+      name.startsWith(`${own}.`) && (name.endsWith('.new') || name.startsWith(`${own}.aside-`));
     for (const own of DISK_ENTRIES)
       paths.push(...[...names.filter((name) => isCopyOf(own, name)), own].map((name) => join(disk, name)));
   }
