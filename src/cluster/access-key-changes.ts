@@ -3,7 +3,7 @@
 //
 // Invariant: a secret key leaves this module only encrypted, except once in the reply to its creation.
 
-import { mayBeOperatorKey } from '../auth/operator-keys.ts';
+import { mayBeOperatorKey, OPERATOR_ACCOUNT } from '../auth/operator-keys.ts';
 import { parseNewIdentityPolicy, PolicyProblem } from '../auth/policy/document.ts';
 import { policyWithScope, scopeOf } from '../auth/policy/key-scope.ts';
 import { refuseDerivedNames } from '../auth/policy/snapshot-names.ts';
@@ -17,7 +17,7 @@ import { assumedRoleArn } from '../contracts/sessions.ts';
 import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, BUCKET_POLICY_BYTES_MAX } from '../base/core/limits.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import type { AccessKeyTable } from '../metadata/tables/key-tables.ts';
-import { descendantsOf, newKeyId, newSecret } from './key-lineage.ts';
+import { adminDescendantsOf, descendantsOf, newKeyId, newSecret, type AdminOrigin } from './key-lineage.ts';
 import { deleteKey, removeUnusedUser, revokeDescendants } from './key-removal.ts';
 
 /** A list omits the scope of a longer policy, so that a page of keys fits into one message. */
@@ -57,6 +57,7 @@ export class AccessKeyChanges {
 
   readonly create = async (
     request: RequestOf<'AdminCreateKey'>,
+    origin: AdminOrigin = {},
     session?: SessionLimits,
   ): Promise<ReplyOf<'AdminCreateKey'>> => {
     const { keys, cipher, isConfigured, clock, random, logger } = this.#parts;
@@ -74,10 +75,11 @@ export class AccessKeyChanges {
       secret: cipher.encrypt(id, secret, random),
       created: new Date(clock.nowMs()).toISOString(),
       ...this.#limits(request, {}),
+      ...origin,
     };
     const record = session === undefined ? asked : limitedBySession(asked, session);
     if (!(await keys.add(record))) throw invalidRequest(`there is a key ${id} already`);
-    logger.info('an access key was created', { id, account, name });
+    logger.info('an access key was created', { id, account, name, creator: origin.adminCreators?.at(-1) });
     return { ...describe(record), secret_access_key: secret };
   };
 
@@ -136,17 +138,16 @@ export class AccessKeyChanges {
     const also_revoked = created.slice(0, ACCESS_KEYS_PER_PAGE_MAX).map((record) => record.id);
     if (removed !== undefined) await removeUnusedUser(keys, removed);
     if (!keepsCreated) await this.#endRoleSessions(id, removed, created);
+    const kept = keysToReview(keys, [id, ...created.map((record) => record.id)]);
     if (removed !== undefined)
       return {
         ...describe(removed),
+        ...kept,
         ...(created.length > 0 && { also_revoked }),
         ...this.#toReview(removed),
       };
-    if (isConfigured(id)) throw configuredKey(id, created.length);
-    const account = created[0]?.account;
-    if (account === undefined) throw noSuchKey(id);
-    const unknown = { name: '', created: '', expires: '', limited: false };
-    return { access_key_id: id, account, ...unknown, status: 'deleted', also_revoked };
+    if (isConfigured(id)) throw configuredKey(id, created.length, kept.keys_to_review);
+    return { ...describeAbsent(id, created, kept.keys_to_review !== undefined), also_revoked, ...kept };
   };
 
   async #endIfUser(request: RequestOf<'AdminRevokeKey'>): Promise<readonly AccessKeyRecord[]> {
@@ -204,6 +205,18 @@ export class AccessKeyChanges {
   }
 }
 
+/** The keys that stay after the removal of these keys or users, which created them through the admin API. */
+export function keysToReview(
+  keys: Pick<AccessKeyTable, 'list'>,
+  ids: readonly string[],
+): { keys_to_review?: string[] } {
+  const kept = adminDescendantsOf(keys.list(), ids).filter(({ status }) => status !== 'deleted');
+  // The list may be truncated, so the keys of administrators come first.
+  kept.sort((a, b) => Number(mayBeOperatorKey(b)) - Number(mayBeOperatorKey(a)));
+  const named = kept.slice(0, ACCESS_KEYS_PER_PAGE_MAX).map(({ id }) => id);
+  return named.length === 0 ? {} : { keys_to_review: named };
+}
+
 function limitedBySession(key: AccessKeyRecord, { expires: latest, holder }: SessionLimits): AccessKeyRecord {
   if (mayBeOperatorKey(key))
     throw invalidRequest(
@@ -245,6 +258,21 @@ function describe(record: AccessKeyRecord): Description {
   return { ...summarize(record), ...(scope !== undefined && { scope }) };
 }
 
+/** A key without a record, of which only the keys that it created tell. Throws if there are none. */
+function describeAbsent(id: string, created: readonly AccessKeyRecord[], wasOperator: boolean): Description {
+  const account = created[0]?.account ?? (wasOperator ? OPERATOR_ACCOUNT : undefined);
+  if (account === undefined) throw noSuchKey(id);
+  return {
+    access_key_id: id,
+    account,
+    name: '',
+    created: '',
+    expires: '',
+    limited: false,
+    status: 'deleted',
+  };
+}
+
 function describeInList(record: AccessKeyRecord): Description {
   return (record.policy ?? '').length > LISTED_POLICY_CHARACTERS_MAX ? summarize(record) : describe(record);
 }
@@ -254,7 +282,14 @@ function summarize(record: AccessKeyRecord): Description {
   const own = { access_key_id: id, account, name, created, expires, limited: policy !== undefined };
   if (record.iam !== undefined) return { ...own, is_user: true };
   const admin = status === undefined && mayBeOperatorKey(record) && { is_admin: true };
-  return { ...own, ...admin, ...(status && { status }), ...(derived && originOf(account, derived)) };
+  const creator = record.adminCreators?.at(-1);
+  return {
+    ...own,
+    ...admin,
+    ...(status && { status }),
+    ...(derived && originOf(account, derived)),
+    ...(creator !== undefined && { created_by: creator }),
+  };
 }
 
 function originOf(account: string, { user, creators, role }: KeyDerivation): Partial<Description> {
@@ -288,10 +323,14 @@ function refuseDerived(key: AccessKeyRecord, user: AccessKeyRecord | undefined):
   );
 }
 
-function configuredKey(id: string, revoked: number): S3Error {
+function configuredKey(id: string, revoked: number, kept: readonly string[] | undefined): S3Error {
+  const review =
+    kept === undefined
+      ? ''
+      : ` These keys, which it created through the admin API, keep working: ${kept.join(', ')}.`;
   const done = revoked === 0 ? '' : ` The keys that it created (${revoked}) were revoked.`;
   return invalidRequest(
-    `${id} is defined in the configuration file and keeps working until you remove it there.${done}`,
+    `${id} is defined in the configuration file and keeps working until you remove it there.${done}${review}`,
   );
 }
 

@@ -5,7 +5,9 @@
 // deleted and is no longer named in a record.
 
 import { hash } from 'node:crypto';
+import { userHolder } from '../auth/sessions/holders.ts';
 import { keyIdText } from '../base/core/ids.ts';
+import { getOrCreate } from '../base/core/maps.ts';
 import type { KeyDerivation } from '../contracts/key-derivation.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
 import type { Random } from '../base/platform/random.ts';
@@ -18,6 +20,7 @@ const ROOT_CHARACTERS = 8;
 const SECRET_BYTES = 30;
 const CREATORS_MAX = 32;
 
+export type AdminOrigin = Pick<AccessKeyRecord, 'adminCreators'>;
 export type Lineage = Pick<KeyDerivation, 'root' | 'creators' | 'omitted'>;
 
 /** `root` is set for a key that a tenant creates. */
@@ -53,6 +56,32 @@ export function descendantsOf(
     if (derived.root === id || derived.creators.includes(id)) return true;
     return depth < derived.omitted && id.startsWith(idPrefixOf(derived.root));
   });
+}
+
+/** The origin of a key that `creator` creates through the admin API. A long chain keeps both its ends. */
+export function adminOriginAfter(creator: string, before: readonly string[] = []): AdminOrigin {
+  const all = [...before, creator];
+  return { adminCreators: all.length > CREATORS_MAX ? all.toSpliced(CREATORS_MAX / 2, 1) : all };
+}
+
+/** The keys that these keys or users, or their sessions, created through the admin API, directly or not. */
+export function adminDescendantsOf(
+  keys: readonly AccessKeyRecord[],
+  ids: readonly string[],
+): readonly AccessKeyRecord[] {
+  const byCreator = new Map<string, AccessKeyRecord[]>();
+  for (const key of keys)
+    for (const creator of [key.adminCreators ?? [], key.holder ?? []].flat())
+      getOrCreate(byCreator, creator, () => []).push(key);
+  const found = new Set<AccessKeyRecord>();
+  // The loop also visits the ids that it adds.
+  const creators = new Set(ids);
+  for (const id of creators)
+    for (const key of [id, userHolder(id)].flatMap((name) => byCreator.get(name) ?? [])) {
+      found.add(key);
+      creators.add(key.id);
+    }
+  return [...found];
 }
 
 function idPrefixOf(root: string): string {

@@ -31,6 +31,7 @@ import {
   lineageAfter,
   newKeyId,
   newSecret,
+  type AdminOrigin,
   type Lineage,
 } from './key-lineage.ts';
 import { deleteKey, removeKeys, withStatus } from './key-removal.ts';
@@ -66,6 +67,7 @@ interface User {
   readonly derived: KeyDerivation;
   /** The expiry of the key that assumed the caller's role. */
   readonly expires?: string;
+  readonly origin?: AdminOrigin;
 }
 
 export class UserKeys implements UserKeyStore {
@@ -99,6 +101,7 @@ export class UserKeys implements UserKeyStore {
   async keyForOperator(
     record: AccessKeyRecord,
     createsAnother: boolean,
+    origin: AdminOrigin = {},
   ): Promise<{ readonly id: string; readonly secret?: string; readonly isNew: boolean }> {
     const { keys, cipher, time } = this.#parts;
     const [newest] = keys
@@ -114,7 +117,7 @@ export class UserKeys implements UserKeyStore {
         Math.abs(time.latestMs() - Date.parse(newest.created)) < SECRET_REPEAT_MINUTES * 60_000;
       return { id: newest.id, isNew: false, ...(isRecent && { secret }) };
     }
-    const key = await this.#create(userOfOperator(record), async () => {
+    const key = await this.#create({ ...userOfOperator(record), origin }, async () => {
       if ((await keys.current(record.id))?.created !== record.created)
         throw new S3Error('NoSuchEntity', `The user ${record.name} was removed meanwhile.`);
     });
@@ -261,8 +264,8 @@ export class UserKeys implements UserKeyStore {
     const encrypted = cipher.encrypt(id, secret, random);
     const expires = this.#expiryOf({ ...user, created }, NEW_KEY);
     const expiry = expires !== undefined && { expires };
-    if (!(await keys.add({ v: 2, id, account, name: '', secret: encrypted, created, ...expiry, derived })))
-      throw notStored();
+    const own = { id, account, name: '', secret: encrypted, created };
+    if (!(await keys.add({ v: 2, ...own, ...expiry, derived, ...user.origin }))) throw notStored();
     try {
       const all = keys.ofAccount(account);
       const position = all.findIndex((record) => record.id === id);

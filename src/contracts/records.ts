@@ -273,6 +273,11 @@ export interface AccessKeyRecord {
   readonly derived?: KeyDerivation;
   /** Set if a session created it as an operator: the session's holder. Such a key manages no keys. */
   readonly holder?: string;
+  /**
+   * Set if a key or a session created it through the admin API: that creator last, after its own creators.
+   * The creator of a session is its holder. The key does not depend on any of them.
+   */
+  readonly adminCreators?: readonly string[];
   /** Set if this is no key, but the user `name` that CreateUser created. Its status is `deleted`. */
   readonly iam?: IamIdentity;
   /** An import has made this key inactive, or has not completed this user. A later import may change that. */

@@ -128,7 +128,7 @@ function otherHandlers(parts) {
     ...lockReportOperations(parts),
     ...notificationOperations(parts),
     ...snapshotOperations(parts),
-    ...keyOperations(absent('ServiceUnavailable'), parts),
+    ...keyOperations(absent('ServiceUnavailable'), parts, async () => ({})),
     ...kmsOperations(parts.keyService),
     ...renameOperations(parts, parts.renameStore ?? ((request) => authorizeRename(parts, request))),
     ...replicationOperations(parts, parts.sites ?? { access: absent(), admin: absent() }),

@@ -16,6 +16,7 @@ import {
 import { operation } from '../declaration.ts';
 import { IAM_NAME } from '../iam.ts';
 import { counter, flag, list, object, oneOf, text } from '../shape.ts';
+import { ACCESS_KEYS_PER_PAGE_MAX } from '../../base/core/limits.ts';
 
 const account = text([12, 12], 'The id of the account: twelve digits.', ACCOUNT_ID);
 const after = text(128, 'Page cursor: `next` of the previous page.').optional();
@@ -133,7 +134,9 @@ export const adminAddUser = operation('AdminAddUser', {
       'Default: the owner of the buckets, or else the account of the first key in the configuration.',
       ACCOUNT_ID,
     ).optional(),
-    update: flag('Replace the buckets and the access of an existing user.').optional(),
+    update: flag(
+      'Replace the buckets of an existing user, and its access if `read_only` is present.',
+    ).optional(),
     new_key: flag('Create another key, even if the user has one.').optional(),
   },
   reply: {
@@ -219,6 +222,12 @@ export const adminRemoveUser = operation('AdminRemoveUser', {
   reply: {
     ...userEntry,
     granting_buckets: grantedBy,
+    also_revoked: list(
+      USERS_PER_PAGE_MAX,
+      text(128),
+      'The first of the other keys that were revoked with it, such as those of its sessions. Absent: none.',
+    ).optional(),
+    keys_to_review: list(ACCESS_KEYS_PER_PAGE_MAX, text(128), 'As for AdminRevokeKey.').optional(),
     service_accounts: list(
       USERS_PER_PAGE_MAX,
       text(128),

@@ -43,7 +43,10 @@ const accessKey = {
     "Absent: active. `deleted`: it still holds the policy and expiry of its user's other keys. `ended`: its user or role is gone, the role's sessions were revoked, or it is of a role and has expired.",
   ).optional(),
   is_user: flag('This is no key, but the user `name` from CreateUser or AdminAddUser.').optional(),
-  created_by: text(128, 'For a key that a tenant created: the key or session that did.').optional(),
+  created_by: text(
+    128,
+    'The key or session that created it, through IAM or the admin API over HTTP.',
+  ).optional(),
   user: text(
     512,
     'For a key that a tenant created: whose permissions and expiry it has. The id of a key, or the ARN of a role session.',
@@ -202,6 +205,11 @@ export const adminRevokeKey = operation('AdminRevokeKey', {
       ACCESS_KEYS_PER_PAGE_MAX,
       accessKeyId,
       'The keys that it created, directly or not; the list may be truncated. Absent: none.',
+    ).optional(),
+    keys_to_review: list(
+      ACCESS_KEYS_PER_PAGE_MAX,
+      accessKeyId,
+      'The keys that it or its sessions created through the admin API, directly or not. They keep working. The list may be truncated. Absent: none.',
     ).optional(),
     roles_to_review: list(
       ACCESS_KEYS_PER_PAGE_MAX,

@@ -14,6 +14,7 @@ import type { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { KEY_CACHE_MS } from '../../cluster/access-key-records.ts';
+import type { AdminOrigin } from '../../cluster/key-lineage.ts';
 import { withStatus } from '../../cluster/key-removal.ts';
 import { userOfOperator } from '../../cluster/user-keys.ts';
 import { IMPORTED_USER_POLICIES_BYTES_MAX } from '../../contracts/accounts.ts';
@@ -69,6 +70,8 @@ interface Found {
   readonly caller: Administrator;
   readonly user: AccessKeyRecord | undefined;
   readonly key: AccessKeyRecord | undefined;
+  /** For a key that the request creates. */
+  readonly origin?: AdminOrigin;
 }
 
 interface Rights {
@@ -99,9 +102,9 @@ export class ImportedUsers {
     this.#parts = parts;
   }
 
-  async put(request: Request): Promise<Reply> {
+  async put(request: Request, origin: AdminOrigin = {}): Promise<Reply> {
     const { account, user: wanted, dry_run: isDryRun = false } = request;
-    const found = await this.#find(request);
+    const found = { ...(await this.#find(request)), origin };
     const reply = await (wanted === undefined
       ? this.#deactivate(found, isDryRun)
       : this.#import(found, wanted, request));
@@ -202,7 +205,7 @@ export class ImportedUsers {
     // The user may have been given another key.
     if (goal.key === undefined) return putRights(slot, goal.rights);
     const user = existing(slot);
-    const key = found.key ?? (await this.#addInactiveKey(user, id, goal.key.secret));
+    const key = found.key ?? (await this.#addInactiveKey(found, user, goal.key.secret));
     const changesKey = !this.#hasKey(key, goal.key);
     if (changesKey && key.status === undefined) await this.#suspend(user, key);
     if (!hasRights(user, goal.rights)) await putRights(slot, goal.rights);
@@ -252,14 +255,18 @@ export class ImportedUsers {
     return this.#parts.cipher.decrypt(key.id, key.secret) === state.secret;
   }
 
-  async #addInactiveKey(user: AccessKeyRecord, id: string, plain: string): Promise<AccessKeyRecord> {
+  async #addInactiveKey(
+    { id, origin }: Found,
+    user: AccessKeyRecord,
+    plain: string,
+  ): Promise<AccessKeyRecord> {
     const { keys, cipher, service, iam } = this.#parts;
     const [created, secret] = [
       new Date(service.nowMs()).toISOString(),
       cipher.encrypt(id, plain, iam.random),
     ];
-    const origin = { ...userOfOperator(user), ...this.#marks() };
-    const key = { v: 2, id, name: '', secret, created, status: 'inactive', ...origin } as const;
+    const more = { ...userOfOperator(user), ...origin, ...this.#marks() };
+    const key = { v: 2, id, name: '', secret, created, status: 'inactive', ...more } as const;
     iam.requireCapacity();
     if (await keys.add(key)) return key;
     throw changedMeanwhile(id);

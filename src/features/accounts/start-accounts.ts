@@ -8,6 +8,7 @@ import { startIam } from '../iam/start-iam.ts';
 import { Accounts } from './accounts.ts';
 import { ImportedUsers } from './imported-users.ts';
 import { Users } from './users.ts';
+import { adminOrigins } from '../keys/operations.ts';
 import { startKeys } from '../keys/start-keys.ts';
 
 export function startAccounts(node: FeatureContext, runtime: Runtime) {
@@ -32,13 +33,14 @@ export function startAccounts(node: FeatureContext, runtime: Runtime) {
         iam,
         logger,
       });
+      const originOf = adminOrigins(metadata, service);
       return resultHandlers({
         AdminAccounts: (request) => accounts.list(request),
         AdminCreateAccount: (request) => accounts.create(request),
         AdminDeleteAccount: (request) => accounts.delete(request),
         AdminUsers: (request) => users.list(request),
-        AdminAddUser: (request) => users.add(request),
-        AdminImportUser: (request) => imported.put(request),
+        AdminAddUser: async (request, { context }) => users.add(request, await originOf(context)),
+        AdminImportUser: async (request, { context }) => imported.put(request, await originOf(context)),
         AdminRemoveUser: (request) => users.remove(request),
       });
     },

@@ -4,6 +4,7 @@
 // Invariants:
 //   1. Every step of an addition can be repeated, so a second request completes an interrupted one.
 //   2. An addition changes only a user that an addition has created, and only its own inline policy.
+//   3. An existing user gains writes only if the request asks for them.
 
 import { NAMED_BUCKETS_MAX, USERS_PER_PAGE_MAX } from '../../contracts/accounts.ts';
 import { importedKeyOf, userRecordId, USER_POLICY_NAME } from '../../contracts/iam.ts';
@@ -14,6 +15,8 @@ import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
 import { OPERATOR_ACCOUNT } from '../../auth/operator-keys.ts';
 import { isBucketName } from '../../base/core/bucket-name.ts';
+import { keysToReview } from '../../cluster/access-key-changes.ts';
+import type { AdminOrigin } from '../../cluster/key-lineage.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { initialSettings } from '../../s3/service/buckets/operations.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
@@ -68,9 +71,9 @@ export class Users {
     };
   }
 
-  async add(request: Addition): Promise<ReplyOf<'AdminAddUser'>> {
+  async add(request: Addition, origin: AdminOrigin): Promise<ReplyOf<'AdminAddUser'>> {
     const { service, metadata, keys, iam, logger } = this.#parts;
-    const { name, buckets, read_only: readOnly = false } = request;
+    const { name, buckets } = request;
     for (const bucket of buckets) requireName(bucket);
     await metadata.accessKeys.catchUp();
     if (!iam.isFinalized())
@@ -86,6 +89,7 @@ export class Users {
       confirm: () => Promise.resolve(),
     };
     const slot = userSlot(caller, name);
+    const readOnly = request.read_only ?? (request.update === true && this.#keptReadOnly(slot.get()));
     const policy = {
       PolicyName: USER_POLICY_NAME,
       PolicyDocument: userPolicyOf({ buckets, read_only: readOnly }),
@@ -95,7 +99,7 @@ export class Users {
     const createdBuckets = await this.#createBuckets(account, buckets);
     if (needsPolicy) await putPolicy(slot, policy, POLICY_BYTES_MAX);
     const user = existing(slot);
-    const key = await keys.userKeys.keyForOperator(user, request.new_key === true);
+    const key = await keys.userKeys.keyForOperator(user, request.new_key === true, origin);
     const outcome = { is_new_user: isNewUser, is_new_key: key.isNew };
     logger.info('an operator added or changed a user', {
       name,
@@ -128,15 +132,38 @@ export class Users {
         `There is no user ${name} in account ${account}. See "predastore user list".`,
       );
     const user = describe(record, metadata.accessKeys.ofAccount(account));
-    const { serviceAccounts, buckets } = await iam.removal.end(service, record, isByImport);
+    const { keys, serviceAccounts, buckets } = await iam.removal.end(service, record, isByImport);
     await iam.removal.deleteRecord(record);
     const ids = serviceAccounts.flatMap((one) => importedKeyOf(one) ?? []);
+    const others = keys
+      .map(({ id }) => id)
+      .filter((id) => !user.access_key_ids.includes(id) && !ids.includes(id));
     return {
       ...user,
+      ...(others.length > 0 && { also_revoked: others.slice(0, USERS_PER_PAGE_MAX) }),
+      ...keysToReview(
+        metadata.accessKeys,
+        [record, ...serviceAccounts, ...keys].map(({ id }) => id),
+      ),
       ...this.#grantsTo(record),
       ...(ids.length > 0 && { service_accounts: ids.sort().slice(0, USERS_PER_PAGE_MAX) }),
       ...(buckets.length > 0 && { withdrawn_grants: buckets.toSorted().slice(0, NAMED_BUCKETS_MAX) }),
     };
+  }
+
+  /** For an update that names no access. Throws if the account has rewritten or deleted the policy. */
+  #keptReadOnly(record: AccessKeyRecord | undefined): boolean {
+    if (record?.iam?.createdBy !== CREATOR) return false;
+    const { scope, access_key_ids: ids } = describe(
+      record,
+      this.#parts.metadata.accessKeys.ofAccount(record.account),
+    );
+    if (scope !== undefined) return scope.read_only;
+    // An addition was interrupted.
+    if (ids.length === 0 && record.iam.policies.length === 0) return false;
+    throw invalidRequest(
+      `The account has changed the policy of the user ${record.name}, and replacing it may grant more. Add --read-only or --read-write.`,
+    );
   }
 
   #grantsTo(user: AccessKeyRecord): Pick<User, 'granting_buckets'> {
@@ -212,7 +239,7 @@ function lacksPolicy(
     scope && `${scope.read_only ? 'read-only' : 'read-write'} access to ${scope.buckets.join(', ')}`;
   throw new S3Error(
     'EntityAlreadyExists',
-    `The user ${name} already has ${access ?? 'a policy that its account has changed'}. Add --update to replace that, or choose another name.`,
+    `The user ${name} already has ${access ?? 'a policy that its account has changed'}. Add --update${scope?.read_only === true ? ' (and --read-write for writes)' : ''} to replace that, or choose another name.`,
   );
 }
 

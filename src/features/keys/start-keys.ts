@@ -11,7 +11,7 @@ import { accessKeyCipher } from '../../cluster/start-identities.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
 import type { MetadataContext } from '../feature.ts';
 import { UserRemoval } from './user-removal.ts';
-import { keyOperations } from './operations.ts';
+import { adminOrigins, keyOperations } from './operations.ts';
 
 export type ClusterKeys = ReturnType<typeof startKeys>;
 
@@ -51,6 +51,7 @@ export function startKeys(
       endRoleSessions: revocations.endRoleSessions,
       endUser: async (user) => (await removal.end(service, user)).keys,
     });
-  const handlers = (service: ServiceParts) => keyOperations(adminKeysOf(service), service);
+  const handlers = (service: ServiceParts) =>
+    keyOperations(adminKeysOf(service), service, adminOrigins(metadata, service));
   return { userKeys, revocations, removal, handlers };
 }

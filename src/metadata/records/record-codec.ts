@@ -213,6 +213,7 @@ const accessKey = fields(
     status: oneOf('inactive', 'deleted'),
     derived: keyDerivationFields,
     holder: text,
+    adminCreators: list(text),
     iam: iamIdentityFields,
     awaitsImport: flag,
     importedAs: text,

@@ -442,7 +442,10 @@ describe('the end of a login', () => {
       );
     freezeProcess(await cluster.pidOf(2));
     try {
-      expect((await cluster.predastore('key', 'remove', key.id)).code).toBe(0);
+      expect(await cluster.predastore('key', 'remove', key.id)).toMatchObject({
+        code: 0,
+        text: expect.stringMatching(/nodes? [\d, ]*2[\d, ]* did not answer/),
+      });
       const reply = await untilValue(answer, (one) => one !== undefined, 60_000);
       expect(['AccessDenied', 'InvalidAccessKeyId']).toContain(reply.Code);
     } finally {

@@ -236,6 +236,35 @@ test('the access of a user changes only with --update, and keeps the policies of
   expect((await app.s3.listBuckets({})).Buckets.map(({ Name }) => Name)).toContain('private');
 });
 
+test('--update gives a user writes only if it asks for them', async () => {
+  const reader = await addUser('reader --bucket photos --read-only');
+  const update = (more = '') => run(`user add reader --bucket photos --bucket thumbnails --update${more}`);
+  const deletes = () => outcome(reader.s3.deleteObject({ Bucket, Key: 'absent' }));
+  expect([(await update()).code, await lists(reader, 'thumbnails')]).toEqual([0, 'OK']);
+  expect(await deletes()).toBe('AccessDenied');
+  const [PolicyName] = (await admin.iam.listUserPolicies({ UserName: 'reader' })).PolicyNames;
+  await admin.iam.deleteUserPolicy({ UserName: 'reader', PolicyName });
+  expect((await update()).stderr).toContain('Add --read-only or --read-write');
+  expect([(await update(' --read-write')).code, await deletes()]).toEqual([0, 'OK']);
+  await run('user remove reader');
+});
+
+test('the removal of a key names the keys and users that it created through the admin API', async () => {
+  const creator = await json('key add --name leaked');
+  const clients = clientsOf(credentialsOf(creator));
+  await adminStatus(clients, 'AdminCreateKey', { account: '000000000000', name: 'planted' });
+  await adminStatus(clients, 'AdminAddUser', { name: 'planted', buckets: [Bucket] });
+  const made = (await json('key list')).filter((key) => key.created_by === creator.access_key_id);
+  expect(made).toHaveLength(2);
+  const { stdout, stderr } = await run(`key remove ${creator.access_key_id}`);
+  for (const { access_key_id: id } of made) {
+    expect(stdout).toContain(`${id}  keeps working`);
+    await run(`key remove ${id}`);
+  }
+  expect(stderr).toBe('');
+  await run('user remove planted');
+});
+
 test('a key is rotated without a gap, and a removed user loses every key', async () => {
   const old = await addUser('viewer --bucket photos --read-only');
   const [revocation] = /key remove \w+/.exec((await section('Rotate a key')).stderr);

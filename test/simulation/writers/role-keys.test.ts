@@ -299,7 +299,7 @@ describe('a session of a role', () => {
       return sessionOf({ webIdentity }, { isFinalized: true });
     };
     const createKey = async (session, request = {}) => {
-      const handlers = keyOperations(node.admin, node.parts);
+      const handlers = keyOperations(node.admin, node.parts, async () => ({}));
       const call = {
         operation: 'AdminCreateKey',
         parameters: { account, ...request },

@@ -1,9 +1,13 @@
 // Access keys made while the cluster runs: from what an operator says to what a signed request may do.
 
+import { readFileSync } from 'node:fs';
 import { beforeEach, expect, test } from '@jest/globals';
 import { AccessKeys } from '../../../src/auth/access-keys.ts';
 import { AccessKeyChanges } from '../../../src/cluster/access-key-changes.ts';
 import { recordsOfView } from '../../../src/cluster/access-key-records.ts';
+import { adminOriginAfter } from '../../../src/cluster/key-lineage.ts';
+import { userHolder } from '../../../src/auth/sessions/holders.ts';
+import { decodeAccessKey } from '../../../src/metadata/records/record-codec.ts';
 import { accessKeyCipher } from '../../../src/cluster/start-identities.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
@@ -236,3 +240,31 @@ test.each(['allow', 'deny', undefined])(
     expect(policies).toMatchObject([{ statements: [{ effect: 'Deny' }] }]);
   },
 );
+
+const createdBy = async (id, before = table.get(id)?.adminCreators) =>
+  (await changes.create({ account: ACCOUNT }, adminOriginAfter(id, before))).access_key_id;
+
+test('the removal of a key names the end of a long chain whose other keys are gone', async () => {
+  const leaked = await createdBy('CONFIGURED');
+  const sibling = await createdBy('CONFIGURED');
+  let last = await createdBy(leaked);
+  for (let count = 0; count < 50; count += 1) {
+    const next = await createdBy(last);
+    table.records.delete(last);
+    last = next;
+  }
+  expect(table.get(last).adminCreators).toHaveLength(32);
+  const ofSession = await createdBy('SESSION', [userHolder(last)]);
+  // The second removal finds no record, as after a thief has removed the key.
+  for (const _ of [1, 2]) {
+    const { keys_to_review: named } = await changes.revoke({ access_key_id: leaked });
+    expect(named.sort()).toEqual([last, ofSession].sort());
+  }
+  await expect(changes.revoke({ access_key_id: 'CONFIGURED' })).rejects.toThrow(sibling);
+});
+
+test('the golden key of the admin API is named at the removal of its creator', async () => {
+  const key = decodeAccessKey(readFileSync('test/golden/access-keys/admin-created-v1.json'));
+  await table.add(key);
+  expect((await changes.revoke({ access_key_id: 'PDSKA2B3C4D5E6F7G2H3' })).keys_to_review).toEqual([key.id]);
+});

@@ -15,6 +15,7 @@ import type { ClusterAccess } from './cluster-access.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
 import { readPolicyFile } from './policy-file.ts';
 import { findPublicEndpoint } from './public-endpoint.ts';
+import { keptKeyLines, warnOfSilentNodes } from './revocation-notes.ts';
 import { exportLine } from './shell-lines.ts';
 
 type Flags = Input<typeof KEY>['flags'];
@@ -160,7 +161,8 @@ async function revoke(calls: NodeCalls, { flags, id, label }: Asked): Promise<vo
   const roles = (ended.roles_to_review ?? []).map(
     (name) => `role ${name} keeps working; if the key was leaked, check whom it trusts`,
   );
-  report(flags, ended, [`${id}  ${what}`, ...created, ...roles]);
+  report(flags, ended, [`${id}  ${what}`, ...created, ...keptKeyLines(ended.keys_to_review), ...roles]);
+  await warnOfSilentNodes(calls);
 }
 
 function limitsIn(flags: Flags): Limits {
@@ -225,6 +227,7 @@ function describe(key: Omit<Key, 'policy'>, label: AccountLabel): string {
     ...(key.is_admin === true ? ['ADMINISTRATOR'] : []),
     ...(status === undefined ? [] : [STATUS_TEXTS[status]]),
     ...(key.user === undefined ? describeLimits(key) : describeOrigin(key)),
+    ...(key.user === undefined && key.created_by !== undefined ? [`created by ${key.created_by}`] : []),
   ].join(', ');
 }
 

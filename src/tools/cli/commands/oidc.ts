@@ -9,6 +9,7 @@ import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { printOutcome, type NodeCalls, type Outcome } from './node-calls.ts';
+import { warnOfSilentNodes } from './revocation-notes.ts';
 import { secretIn } from './secret-input.ts';
 
 type Flags = Input<typeof OIDC>['flags'];
@@ -55,6 +56,7 @@ const ACTIONS: Readonly<Record<Input<typeof OIDC>['subcommand'], Action>> = {
   },
   remove: async (calls, { account, issuer }) => {
     await calls.askAny('AdminRemoveOidcProvider', { account, issuer });
+    await warnOfSilentNodes(calls);
     return { json: { removed: issuer, account }, lines: [`Removed ${issuer}. Its sessions have ended.`] };
   },
 };

@@ -15,8 +15,9 @@ import type { Input } from '../input.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { accountLabels } from './account-names.ts';
-import { allPages, printReply, withCalls, type NodeCalls } from './node-calls.ts';
+import { allPages, withCalls, type NodeCalls } from './node-calls.ts';
 import { readPolicyFile, readTrustPolicyFile } from './policy-file.ts';
+import { warnOfSilentNodes } from './revocation-notes.ts';
 import { periodSeconds, periodText } from '../durations.ts';
 
 type Flags = Input<typeof ROLE>['flags'];
@@ -34,6 +35,7 @@ export function role(input: Input<typeof ROLE>): Promise<number> {
     const target = targetOf(args[0] ?? '', flags.account, config?.credentials[0]?.accountId);
     const [result, lines] = await ACTIONS[subcommand](calls, target, settings);
     report(flags, result, lines);
+    if (subcommand === 'remove' || subcommand === 'revoke-sessions') await warnOfSilentNodes(calls);
     if (subcommand !== 'remove') for (const warning of result.warnings) warn(warning);
     return EXIT.ok;
   });
@@ -42,7 +44,7 @@ export function role(input: Input<typeof ROLE>): Promise<number> {
 export function session(input: Input<typeof SESSION>): Promise<number> {
   if (input.subcommand === 'revoke-subject') return revokeSubject(input);
   const [id = ''] = input.args;
-  return printReply(input, 'AdminRevokeSession', { access_key_id: id }, (reply) => [
+  return revokeSessions(input, { access_key_id: id }, (reply) => [
     `${id}  ${reply.already_revoked ? 'was already revoked' : 'is revoked'}`,
   ]);
 }
@@ -53,13 +55,26 @@ function revokeSubject(input: Input<typeof SESSION>): Promise<number> {
   const [subject = ''] = args;
   if (provider === undefined) throw misuse('the provider of the subject is missing: pass --provider ISSUER');
   const identity = { provider, subject, ...(account !== undefined && { account: checkedAccount(account) }) };
-  return printReply(input, 'AdminRevokeSession', { web_identity: identity }, (reply) => [
+  return revokeSessions(input, { web_identity: identity }, (reply) => [
     `${subject}  all sessions are revoked; revoked keys: ${reply.revoked_keys ?? 0}`,
     ...(reply.stopped_schedules ?? []).map((name) => `snapshot schedule ${name}  fails until it is replaced`),
     'The subject can sign in again if the provider issues a new token and a role trusts it.',
     'Bucket settings belong to their account and stay: review the policies, ACLs, webhook targets, and the',
     'replication, lifecycle and logging rules that it could change. So do its changes as an operator.',
   ]);
+}
+
+function revokeSessions(
+  input: Input<typeof SESSION>,
+  request: RequestOf<'AdminRevokeSession'>,
+  linesOf: (reply: ReplyOf<'AdminRevokeSession'>) => readonly string[],
+): Promise<number> {
+  return withCalls(input, async (calls) => {
+    const reply = await calls.askAny('AdminRevokeSession', request);
+    report(input.flags, reply, linesOf(reply));
+    await warnOfSilentNodes(calls);
+    return EXIT.ok;
+  });
 }
 
 const ACTIONS: Readonly<Record<Exclude<Input<typeof ROLE>['subcommand'], 'list'>, Action>> = {

@@ -15,6 +15,7 @@ import { accountLabels, type AccountLabel } from './account-names.ts';
 import { clientEndpointOf, clientSettingsOf, formatOf, FORMATS } from './client-settings.ts';
 import { allPages, withCalls, type NodeCalls } from './node-calls.ts';
 import { existingCaFile } from './public-endpoint.ts';
+import { keptKeyLines, warnOfSilentNodes } from './revocation-notes.ts';
 
 type User = ReplyOf<'AdminRemoveUser'>;
 type Flags = Input<typeof USER>['flags'];
@@ -38,18 +39,20 @@ export function user(input: Input<typeof USER>): Promise<number> {
 
 function add(input: Input<typeof USER>, named: Filter & { readonly name: string }): Promise<number> {
   const { flags } = input;
-  const {
-    bucket: buckets = [],
-    'read-only': readOnly = false,
-    update = false,
-    'new-key': newKey = false,
-  } = flags;
+  const { bucket: buckets = [], update = false, 'new-key': newKey = false } = flags;
   if (buckets.length === 0 || buckets.length > USER_BUCKETS_MAX || buckets.includes(''))
     throw misuse(`user add needs --bucket NAME, at most ${USER_BUCKETS_MAX} times`);
   if (flags.json === true && flags.format !== undefined) throw misuse('give either --json or --format');
+  const writes = accessIn(flags);
   const format = formatOf(flags.format ?? 'shell');
   return withCalls(input, async (calls, access) => {
-    const request = { ...named, buckets, read_only: readOnly, update, new_key: newKey };
+    const request = {
+      ...named,
+      buckets,
+      ...writes,
+      update,
+      new_key: newKey,
+    };
     // First, so that a failure cannot lose the secret.
     const endpoint = await clientEndpointOf(access, calls);
     const added = await calls.askAny('AdminAddUser', request);
@@ -76,6 +79,13 @@ function add(input: Input<typeof USER>, named: Filter & { readonly name: string 
     printMessage(...notes);
     return EXIT.ok;
   });
+}
+
+/** Empty without either flag, so that an update keeps what the user has. */
+function accessIn({ 'read-only': readOnly, 'read-write': readWrite }: Flags): { read_only?: boolean } {
+  if (readOnly !== true) return readWrite === true ? { read_only: false } : {};
+  if (readWrite === true) throw misuse('give either --read-only or --read-write');
+  return { read_only: true };
 }
 
 /** Without --update the caller expects a key, and must not go on with none or with the one it had before. */
@@ -148,7 +158,10 @@ async function remove(
           `The bucket policy of ${buckets.join(', ')} no longer grants access to that name. To give it to a later user, put the policy again.`,
         ]
       : []),
+    ...(removed.also_revoked ?? []).map((id) => `${id}  is revoked with its creator`),
+    ...keptKeyLines(removed.keys_to_review),
   ]);
+  await warnOfSilentNodes(calls);
   warnOfGrants(removed, 'a later user of this name gets that access');
   if (removed.imported_key !== undefined && !(await recordsRemovals(calls)))
     printMessage(

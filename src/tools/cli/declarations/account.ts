@@ -32,10 +32,11 @@ export const USER = {
       options: {
         '--bucket NAME...': 'the bucket that the user may use; it is created if it is missing',
         '--read-only': 'allow only reads',
+        '--read-write': 'the default; with --update, lets a read-only user write',
         '--format FORMAT': `shell (the default): exports for the AWS CLI and SDKs; rclone: exports that
 define the remote "predastore:"; env: plain NAME=value lines`,
         '--new-key': 'create another key, to replace the present one',
-        '--update': 'replace the buckets and the access of an existing user',
+        '--update': 'replace the buckets of an existing user; a read-only user stays so',
       },
     },
     remove: { args: 'NAME', summary: 'remove a user and revoke its keys; its buckets stay' },
