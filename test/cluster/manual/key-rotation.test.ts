@@ -159,6 +159,10 @@ test(
     await expect(site.run(site.first, next)).rejects.toThrow('an earlier change of a key is not finished');
     await moveDisk(`${disk}.away`, disk);
     await site.run(site.first, rotate.replaceAll('new.key', 'next.key'));
+    // An option for a key file makes the command leave the environment file alone.
+    const withOption = `${keygen.replace('new.key', 'third.key')}
+      s3d rotate-key --new-key /etc/predastore/third.key --encryption-key-file /etc/predastore/encryption.key`;
+    expect(await site.run(site.first, withOption)).toContain('the running node uses the new key');
     await site.expectIntact();
   },
   2 * WAIT_MS,

@@ -228,7 +228,7 @@ test('a node names the enabled keys with a secret that none of its cluster keys 
   await lacking.answer({ action: 'disable', key });
   expect(lacking.unreadableKeys()).toEqual([]);
   await lacking.answer({ action: 'enable', key });
-  await lacking.answer({ action: 'rotate', key });
+  await expect(lacking.answer({ action: 'rotate', key })).rejects.toThrow('cannot decrypt 1 of');
   expect(lacking.unreadableKeys()).toEqual([key]);
   await complete.answer({ action: 'rotate', key });
   expect(lacking.unreadableKeys()).toEqual([]);
