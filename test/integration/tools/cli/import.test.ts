@@ -64,13 +64,15 @@ describe('a policy', () => {
 
   /** Returns a function that runs an import, always with the same journal and bucket. */
   function importer() {
-    let Policy;
+    let Policy, blockHere;
     const noted = new Map();
     const store = {
       getBucketPolicy: async () => ({ Policy }),
       putBucketPolicy: async (request) => ({ Policy } = request),
       getBucketLifecycleConfiguration: async () => ({}),
-      getPublicAccessBlock: () => Promise.reject(new S3Error('NoSuchPublicAccessBlockConfiguration')),
+      getPublicAccessBlock: async () =>
+        blockHere ?? Promise.reject(new S3Error('NoSuchPublicAccessBlockConfiguration')),
+      putPublicAccessBlock: async (request) => (blockHere = request),
       getBucketPolicyStatus: async () => ({ PolicyStatus: { IsPublic: false } }),
     };
     const journal = {
@@ -116,6 +118,14 @@ describe('a policy', () => {
     const restricts = '<RestrictPublicBuckets>true</RestrictPublicBuckets>';
     const block = `<PublicAccessBlockConfiguration>${restricts}</PublicAccessBlockConfiguration>`;
     expect(await runImport(true, block, ['public-access-block'])).toEqual([[deny], ['policy']]);
+  });
+
+  test('lists a Block Public Access that only this bucket still has', async () => {
+    const runImport = importer();
+    const blocks = '<BlockPublicAcls>true</BlockPublicAcls>';
+    const block = `<PublicAccessBlockConfiguration>${blocks}</PublicAccessBlockConfiguration>`;
+    expect((await runImport(true, block))[1]).toEqual([]);
+    expect((await runImport(true))[1]).toEqual(['public-access-block']);
   });
 });
 

@@ -167,7 +167,8 @@ export class BucketSettings {
     if (!this.#mayReplace(wanted, here, known)) return this.#keep(wanted, known);
     const isNew = !isWritten(wanted, here, known);
     if (isNew) {
-      if (obstacle !== undefined && value !== undefined) return this.#leave(name, obstacle);
+      const hindrance = hindranceTo(wanted, here, obstacle);
+      if (hindrance !== undefined) return this.#leave(name, hindrance);
       await this.#write(wanted, here);
       if (value !== undefined) this.#parts.report.countSetting(this.#bucket, name);
     }
@@ -350,6 +351,17 @@ export class BucketSettings {
   #fail(name: string, reason: string): Promise<void> {
     return this.#parts.report.fail({ Bucket: this.#bucket, Setting: name }, reason);
   }
+}
+
+/** A setting without `remove` protects the bucket, so only an operator removes it. */
+function hindranceTo(
+  { setting, value }: Wanted,
+  here: unknown,
+  obstacle: string | undefined,
+): string | undefined {
+  if (value !== undefined) return obstacle;
+  const stays = here !== undefined && setting.remove === undefined && setting.isPermanent !== true;
+  return stays ? 'the source has removed it; remove it here too, or accept that it stays' : undefined;
 }
 
 function withoutGrants({ name, setting, value, document }: Wanted, reason: string): Wanted {

@@ -9,7 +9,7 @@ import { CommandError, EXIT } from '../../command.ts';
 const ATTEMPTS = 4;
 const RETRY_BASE_MS = 500;
 const RETRY_MAX_MS = 10_000;
-const RESUME = 'Then run the command again: it continues where it stopped.';
+const RESUME = 'Then run the command again: it keeps what it has copied.';
 
 export class SourceError extends PredastoreError {
   readonly status: number;
