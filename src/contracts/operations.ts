@@ -6,6 +6,7 @@ import { adminAccountRemovals } from './operations/account-removal.ts';
 import * as accounts from './operations/accounts.ts';
 import * as acl from './operations/acl.ts';
 import * as admin from './operations/admin.ts';
+import { adminMaintenance } from './operations/maintenance.ts';
 import * as adminKeys from './operations/admin-keys.ts';
 import { adminStorageClasses } from './operations/storage-classes.ts';
 import { adminClock } from './operations/clock.ts';
@@ -61,6 +62,7 @@ const declared = [
   ...Object.values(accounts),
   ...Object.values(acl),
   ...Object.values(admin),
+  adminMaintenance,
   ...Object.values(adminKeys),
   adminAccountRemovals,
   adminMetadata,

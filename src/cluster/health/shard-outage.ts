@@ -30,10 +30,18 @@ export function shardOutageOf(
  */
 function lackingNodesOf(nodes: readonly NodeObservation[], isAnyDown: boolean): number {
   const lacking = nodes.filter(
-    ({ status }) => (status?.shards_missing ?? 0) > (status?.shards_without_room ?? 0),
+    (node) =>
+      (node.status?.shards_missing ?? 0) > (node.status?.shards_without_room ?? 0) && !onlyTakesOver(node),
   );
   const withLoss = lacking.filter(
     ({ work }) => typeof work === 'object' && work.repair.sweep_lost > 0,
   ).length;
   return withLoss + Number(lacking.length > withLoss && (isAnyDown || withLoss > 0));
+}
+
+/** A new node rebuilds shards that another member lacks, and that member is counted already. */
+function onlyTakesOver({ work }: NodeObservation): boolean {
+  if (typeof work !== 'object') return false;
+  const { sweep_lost: lost, sweep_owed: owed, sweep_of_removed: ofRemoved } = work.repair;
+  return lost + owed === 0 && ofRemoved === 0;
 }

@@ -52,7 +52,10 @@ export const adminListLost = operation('AdminListLost', {
   about: 'Checks the shards of the stored objects, and lists those that cannot be read. Any node answers.',
   subject: 's3.admin.listlost',
   errors: ['InvalidRequest', 'NoSuchBucket', 'ServiceUnavailable'],
-  request: selection,
+  request: {
+    ...selection,
+    without_node: integer([1, 65_535], 'Treats this node as one that does not answer.').optional(),
+  },
   reply: { objects: list(OBJECTS_MAX, object(unreadable), 'One entry for each record.'), next },
 });
 

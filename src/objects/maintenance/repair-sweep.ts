@@ -33,6 +33,8 @@ export interface SweepReport {
   readonly blobs: number;
   readonly lost: number;
   readonly pending: number;
+  /** Shards of nodes that have left the cluster, which this node has to rebuild. */
+  readonly ofRemoved: number;
   readonly failed: number;
   /** Shards that this node has taken or is taking over from other nodes. */
   readonly moving: number;
@@ -62,7 +64,16 @@ const SWEPT_KINDS = ['rebuild', 'spreading', 'node-drain', 'rebalancing'] as con
 /** Crowded writes beyond this number are counted but not remembered. */
 const CROWDED_WRITES_MAX = 10_000;
 
-const NOTHING_FOUND = { blobs: 0, lost: 0, pending: 0, failed: 0, moving: 0, total: 0, etaMs: 0 };
+const NOTHING_FOUND = {
+  blobs: 0,
+  lost: 0,
+  pending: 0,
+  ofRemoved: 0,
+  failed: 0,
+  moving: 0,
+  total: 0,
+  etaMs: 0,
+};
 
 export class RepairSweep {
   readonly #context: MaintenanceContext;
@@ -240,8 +251,12 @@ export class RepairSweep {
         findings.set(`${index} from ${from}`, { write, index, move, order, isOfLargeRecord });
       }
     }
-    if (findings.size > 0) this.#report = { ...this.#report, moving: this.#report.moving + findings.size };
-    return [...findings.values()];
+    const found = [...findings.values()];
+    if (found.length === 0) return found;
+    const { moving, ofRemoved } = this.#report;
+    const left = found.filter(({ move }) => move !== undefined && !ring.members.has(move.from)).length;
+    this.#report = { ...this.#report, moving: moving + found.length, ofRemoved: ofRemoved + left };
+    return found;
   }
 
   async #findingsOf(page: readonly SurveyedBlob[]): Promise<readonly Finding[]> {

@@ -153,6 +153,7 @@ function replyOf(
       sweep_blobs: repair.blobs,
       sweep_lost: repair.lost,
       sweep_owed: repair.pending,
+      sweep_of_removed: repair.ofRemoved,
       sweep_failed: repair.failed,
       sweep_completed: timeText(repair.completedMs),
       sweep_total: repair.total,

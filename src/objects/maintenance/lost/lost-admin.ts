@@ -74,12 +74,12 @@ function reasonToKeep(object: Finding['object'], request: RequestOf<'AdminDiscar
 
 async function nextFindings(
   { metadata, probe, clock }: LostParts,
-  { bucket, key, after = '' }: Selection,
+  { bucket, key, after = '', without_node: withoutNode }: Selection,
 ): Promise<{ readonly findings: readonly Finding[]; readonly next: string }> {
   if (key !== undefined && bucket === undefined) throw new S3Error('InvalidRequest', 'A key needs a bucket.');
   await metadata.blobs.catchUp();
   const bucketIds = bucket === undefined ? undefined : idsOf(metadata, bucket);
-  const nodes = await probe();
+  const nodes = { ...(await probe()), withoutNode };
   const endMs = clock.monotonicMs() + REQUEST_MS;
   const slice = new TimeSlice();
   for (let from: Buffer = Buffer.from(after, 'base64url'); ;) {

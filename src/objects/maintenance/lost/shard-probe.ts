@@ -20,6 +20,8 @@ export interface ProbeParts {
   readonly members: ReadonlySet<NodeId>;
   /** Writes with a shard that repair could not replace. Their shards are read, not only looked up. */
   readonly damaged: ReadonlySet<string>;
+  /** This node is not asked. It may serve shards although it no longer answers on NATS. */
+  readonly withoutNode?: number | undefined;
 }
 
 export interface BlobFault {
@@ -81,19 +83,24 @@ function spareOf(blob: BlobRecord, shards: readonly Shard[], isUsable: (shard: S
   return blob.m - shards.filter((shard) => !isUsable(shard)).length;
 }
 
-async function askHolders({ shards: client, members }: ProbeParts, shards: readonly Shard[]): Promise<void> {
-  await inParallel(members, async (node) => {
+function ask(parts: ProbeParts, node: NodeId, shards: readonly Shard[]): Promise<readonly ShardPresence[]> {
+  if (node === parts.withoutNode) return Promise.resolve(shards.map(() => 'unknown'));
+  return presencesOf(parts.shards, node, shards);
+}
+
+async function askHolders(parts: ProbeParts, shards: readonly Shard[]): Promise<void> {
+  await inParallel(parts.members, async (node) => {
     const own = shards.filter((shard) => shard.node === node);
-    const presences = own.length === 0 ? [] : await presencesOf(client, node, own);
+    const presences = own.length === 0 ? [] : await ask(parts, node, own);
     for (const [at, shard] of own.entries()) shard.presence = presences[at] ?? 'unknown';
   });
 }
 
 /** After an interrupted move or a restore, a shard may be on another node than its record says. */
-async function findCopies({ shards: client, members }: ProbeParts, shards: readonly Shard[]): Promise<void> {
+async function findCopies(parts: ProbeParts, shards: readonly Shard[]): Promise<void> {
   if (shards.length === 0) return;
-  await inParallel(members, async (node) => {
-    const presences = await presencesOf(client, node, shards);
+  await inParallel(parts.members, async (node) => {
+    const presences = await ask(parts, node, shards);
     for (const [at, shard] of shards.entries()) {
       if (presences[at] === 'stored') Object.assign(shard, { node, presence: 'stored' });
       if (presences[at] === 'unknown') shard.mayBeOn.push(node);

@@ -11,9 +11,11 @@ import { nodeId, type NodeId } from '../../../base/core/ids.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import type { Health, Membership } from '../../../cluster/health/verdict.ts';
 import { MEMBERS_MIN } from '../../../cluster/members/member-plan.ts';
+import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { NODE } from '../declarations/node.ts';
 import type { Input } from '../input.ts';
 import { CommandError, EXIT, misuse, notFound, reportEvent } from '../command.ts';
+import { refusesUnknownField } from '../commands/admin-errors.ts';
 import type { ClusterAccess } from '../commands/cluster-access.ts';
 import { withCalls, type NodeCalls } from '../commands/node-calls.ts';
 import { askRing, idsIn, nodeIdOf, untilDrained } from '../commands/ring-calls.ts';
@@ -36,8 +38,6 @@ interface Departure {
   readonly id: NodeId;
   /** The operator says that the machine is permanently lost. */
   readonly isLost: boolean;
-  /** The node that has joined in its place during this command. */
-  readonly successor?: NodeId | undefined;
 }
 
 export function retire(input: Input<typeof NODE>): Promise<number> {
@@ -54,7 +54,7 @@ export function retire(input: Input<typeof NODE>): Promise<number> {
     if (isReplacing && member?.state === 'draining')
       printMessage(`Node ${id} is draining already, so this command waits for no new machine.`);
     const successor = awaitsSuccessor ? await untilJoined(departure, member, access, flags) : undefined;
-    await takeOut({ ...departure, successor }, member);
+    await takeOut(departure, member);
     reportEvent(flags, { node: id, removed: true, successor }, [
       `Node ${id} is removed${successor === undefined ? '' : `, and node ${successor} has replaced it`}.`,
       'Run "predastore reset" on its machine, if that still works, to stop the node and delete its data and keys.',
@@ -126,15 +126,14 @@ async function requireNothingLost(departure: Departure): Promise<void> {
 }
 
 /** Says why objects may need a silent node. A verdict without an outage does not prove that none does. */
-async function whyNeeded({ calls, id, successor }: Departure): Promise<string | undefined> {
+async function whyNeeded({ calls, id }: Departure): Promise<string | undefined> {
   const { state, summary } = await healthAfterElection(calls);
-  // A successor rebuilds the writes that missed the lost node, which the verdict counts as a second fault.
-  if (state === 'unavailable' && successor === undefined) return summary;
+  if (state === 'unavailable') return summary;
   printMessage(`Checking that every object can be read without node ${id}.`);
   try {
     let after = '';
     do {
-      const page = await retryDuringOutage(() => calls.askAny('AdminListLost', { after }), OUTAGE);
+      const page = await retryDuringOutage(() => lostPageWithout(calls, id, after), OUTAGE);
       if (page.objects.some(({ waiting_for: nodes }) => nodes?.includes(id) === true))
         return `Some objects cannot be read without node ${id}.`;
       after = page.next;
@@ -143,6 +142,20 @@ async function whyNeeded({ calls, id, successor }: Departure): Promise<string | 
   } catch (error) {
     if (!isPredastoreError(error) && !(error instanceof CommandError)) throw error;
     return `The objects could not be checked (${messageOf(error).replace(/\.$/, '')}).`;
+  }
+}
+
+/** A node of an earlier release does not know `without_node`, and asks every node that serves shards. */
+async function lostPageWithout(
+  calls: NodeCalls,
+  id: NodeId,
+  after: string,
+): Promise<ReplyOf<'AdminListLost'>> {
+  try {
+    return await calls.askAny('AdminListLost', { after, without_node: id });
+  } catch (error) {
+    if (!refusesUnknownField(error)) throw error;
+    return calls.askAny('AdminListLost', { after });
   }
 }
 

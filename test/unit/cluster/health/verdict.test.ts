@@ -502,15 +502,18 @@ test('a field says that the metadata has no leader', () => {
 });
 
 describe('before the unreadable objects are counted', () => {
-  const lacking = (id, lost, changes = {}) => ({
+  const lacking = (id, lost, changes = {}, found = { sweep_owed: 9 }) => ({
     ...up(id, { shards_missing: 9, ...changes }),
-    work: { repair: { sweep_lost: lost, sweep_failed: 0 }, scrub: { damaged: 0, completed: '' } },
+    work: { repair: { sweep_lost: lost, sweep_failed: 0, ...found }, scrub: { damaged: 0, completed: '' } },
   });
+  const moving = (id, ofRemoved) => lacking(id, 0, {}, { sweep_owed: 0, sweep_of_removed: ofRemoved });
   const MAY = /^Unavailable: some objects may be unreadable/;
 
   test.each([
     ['a node is down during a rebuild', [up(1), lacking(2, 9), up(3), down(4)], MAY],
     ['a node is down while another catches up', [up(1), lacking(2, 0), up(3), down(4)], MAY],
+    ['a node is down while a removed one is rebuilt', [up(1), moving(2, 9), up(3), down(4)], MAY],
+    ['a new node takes over from one that is down', [up(1), moving(2, 0), up(3), down(4)], /^Degraded/],
     ['two nodes rebuild a disk', [up(1), lacking(2, 9), lacking(3, 9)], MAY],
     ['one node rebuilds a disk', [up(1), lacking(2, 9), up(3)], /^Degraded/],
     ['all nodes rebuild a removed one', [1, 2, 3].map((id) => lacking(id, 0)), /^Degraded/],

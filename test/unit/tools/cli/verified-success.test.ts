@@ -100,9 +100,8 @@ test.each([
         hasJoined = true;
         return { tokens: [{ id: token.id, node: 5 }] };
       },
-      // The new node rebuilds the writes that missed node 4, which the verdict counts as a second fault.
       AdminHealth: () => ({
-        state: hasJoined ? 'unavailable' : 'degraded',
+        state: 'degraded',
         summary: '',
         reasons: [],
         caught_up: true,

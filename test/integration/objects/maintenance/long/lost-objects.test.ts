@@ -228,6 +228,17 @@ test('corrupt shards make an object lost only where they are corrupt in the same
   expect(await list(Bucket, corruptAt(10))).toMatchObject([{ state: 'unavailable', waiting_for: [silent] }]);
 });
 
+test('the shards of a node that is about to be given up do not count, although it serves them', async () => {
+  const Bucket = await bench.bucketWith({ key: LARGE });
+  const [first, second] = (await recordOf(Bucket, 'key')).blobs[0].nodes;
+  const without = async (node) =>
+    (await listLost(partsWith({}), { bucket: Bucket, without_node: node })).objects;
+  expect(await without(second)).toEqual([]);
+  shards.fault(first, { down: true });
+  expect(await list(Bucket)).toEqual([]);
+  expect(await without(second)).toMatchObject([{ waiting_for: expect.arrayContaining([second]) }]);
+});
+
 test('a write between the check and the commit stays', async () => {
   const Bucket = await bench.bucketWith({ key: 'old' });
   await lose(Bucket, 'key');
