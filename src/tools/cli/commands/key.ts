@@ -3,7 +3,7 @@
 import { policyWithScope, type KeyScope } from '../../../auth/policy/key-scope.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
-import { isPredastoreError, messageOf } from '../../../base/core/errors.ts';
+import { messageOf } from '../../../base/core/errors.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { readPrivateText } from '../../../base/platform/text-file.ts';
 import type { KEY } from '../declarations/key.ts';
@@ -11,6 +11,7 @@ import type { Input } from '../input.ts';
 import { misuse, notFound, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
+import { refusesUnknownField } from './admin-errors.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
 import { readPolicyFile } from './policy-file.ts';
@@ -129,18 +130,13 @@ async function sendLimits<Reply>(
   try {
     return await send(limits);
   } catch (error) {
-    if (!refusesScope(error)) throw error;
+    if (!refusesUnknownField(error)) throw error;
   }
   const { expires } = limits;
   return send({
     policy: policyFor(await currentPolicy(), limits),
     ...(expires !== undefined && { expires }),
   });
-}
-
-function refusesScope(error: unknown): boolean {
-  const cause = isPredastoreError(error) ? error.cause : undefined;
-  return isS3Error(cause) && cause.code === 'ValidationError' && cause.message.includes('unknown field');
 }
 
 function policyFor(before: string, change: Partial<KeyScope>): string {
