@@ -3,6 +3,7 @@
 
 import type { RevisedProperty } from '../../contracts/records.ts';
 import { hasDisabledAcl, hasUnsentChange, takesReplicas } from '../../objects/copy-state.ts';
+import { cameFrom } from './destination.ts';
 import { isRecordedAsComplete, type AddressedVersion, type CopyParts } from './version-to-copy.ts';
 
 type Version = AddressedVersion['record'];
@@ -19,12 +20,13 @@ export function outdatedProperties(
   version: AddressedVersion,
   mayBeOrigin: boolean,
 ): OutdatedProperties {
-  const { bucket, record, pendingWork, copy } = version;
+  const { bucket, record, pendingWork, copy, isRefill, destination } = version;
   const isUntouchedOrigin = mayBeOrigin && pendingWork === undefined && copy === undefined;
   const isVerification = isRecordedAsComplete(version) || isUntouchedOrigin;
   const names = isVerification ? verifiedProperties(parts, version) : changedProperties(version, mayBeOrigin);
   // The settings of this bucket must not change the ACL of the original.
-  const omitsAcl = mayBeOrigin && hasDisabledAcl(bucket, record);
+  const isRefillOfOrigin = isRefill === true && cameFrom(record, destination) !== 'no';
+  const omitsAcl = (mayBeOrigin || isRefillOfOrigin) && hasDisabledAcl(bucket, record);
   return { names: omitsAcl ? names.filter((name) => name !== 'acl') : names, isVerification };
 }
 
@@ -68,7 +70,7 @@ export function unsentProperties(record: Version): readonly RevisedProperty[] {
 
 /**
  * A disabled ACL is sent as a private one. It is dated just after the stored ACL, so it replaces that, and no
- * later change at the destination.
+ * later change at the destination. The margin is 2 ms, so that it also does so when it is verified.
  *
  * A verification dates tags and ACL just before their change. Release 0.2.0 gave a client's change of a
  * replica no time of its own, and that change must win the tie.
@@ -79,7 +81,7 @@ export function propertiesToSend({ bucket, record }: AddressedVersion, isVerific
     revised[name] = shifted(revised[name] ?? record.modified, -1);
   if (!hasDisabledAcl(bucket, record)) return { ...record, revised };
   const { acl: _disabled, ...others } = record;
-  return { ...others, revised: { ...revised, acl: shifted(record.revised?.acl ?? record.modified, 1) } };
+  return { ...others, revised: { ...revised, acl: shifted(record.revised?.acl ?? record.modified, 2) } };
 }
 
 function shifted(time: string, byMs: number): string {

@@ -15,6 +15,7 @@ const only = process.env['FAULTS_SEED'];
 const RARE_SEEDS = [
   10377, // A discard after a restore meets an object from before versioning.
   20206, // A shortened retention ends before it reaches another store.
+  21183, // A refill from a bucket whose ACLs are disabled meets the original.
 ];
 const drawn = Array.from({ length: count }, (_, index) => first + index);
 const seeds = only === undefined ? [...drawn, ...RARE_SEEDS] : [only];
