@@ -39,20 +39,27 @@ type Pair = Pick<NodeKeys, 'masterKey' | 'clusterKey'>;
 
 /** The other keys that the node would need if it ran with `pair`. A key may be listed for several reasons. */
 export async function neededKeys(node: LocalKeys, pair: Pair): Promise<readonly Need[]> {
-  const files = node.files.filter(({ key }, at, all) => all.findIndex((one) => one.key.equals(key)) === at);
+  const { clusterKey, previousMasterKey } = node.keys;
+  // The copies keep every earlier wrapping of a secret, so it counts only for the newest key that opens it.
+  const newestFirst = [clusterKey, previousMasterKey].flatMap((own) =>
+    node.files.filter(({ key }) => own?.equals(key) === true),
+  );
+  const files = [...newestFirst, ...node.files].filter(
+    ({ key }, at, all) => all.findIndex((one) => one.key.equals(key)) === at,
+  );
   const [labelled, copies] = await Promise.all([
     labelledKeys(node.present.map(({ path }) => path)),
     kmsCopies(node.directory),
   ]);
-  const current = new Set(secretsUnder(pair.clusterKey, copies).map(({ secret }) => secret));
+  const opened = new Set(secretsUnder(pair.clusterKey, copies).map(({ secret }) => secret));
   const needs: Need[] = [];
   for (const file of files) {
     const reasons = file.key.equals(pair.masterKey) ? [] : await reasonsOfDisks(node, file.key);
     if (!file.key.equals(pair.clusterKey)) {
       if (labelled.includes(clusterFingerprint(file.key)))
         reasons.push('It is the cluster key that the node last used. Restart the node.');
-      // The copies keep the earlier wrapping of a secret beside the new one.
-      const left = secretsUnder(file.key, copies).filter(({ secret }) => !current.has(secret));
+      const left = secretsUnder(file.key, copies).filter(({ secret }) => !opened.has(secret));
+      for (const { secret } of left) opened.add(secret);
       const ids = [...new Set(left.map(({ id }) => id))].slice(0, NAMED_KMS_KEYS_MAX);
       if (ids.length > 0)
         reasons.push(
