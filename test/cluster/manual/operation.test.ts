@@ -1,7 +1,7 @@
 // The commands of the guide's pages on operating a cluster run as they are printed. The tests share two sites
-// and build on each other: `centre` is one machine with many disks, and `first` grows to four machines.
+// and build on each other: `centre` is one machine with many disks, and `first` replicates to it.
 
-import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import {
@@ -122,15 +122,11 @@ test('Recover from a failure: lost objects', async () => {
   await expect(s3.send(new GetObjectCommand(LOST))).rejects.toMatchObject({ name: 'NoSuchKey' });
 });
 
-test('Add and remove disks', async () => {
+test('List the disks, and set their kind', async () => {
   await follow(centre, 'storage-classes.md', 'Set the kind of a disk');
   expect(await follow(centre, 'disks.md', '')).toContain('hdd');
   await addDisks('ssd', [3, 4, 5]);
   await addDisks('hdd', [6, 7, 8, 9, 10, 11]);
-  await run(centre, blocks.take('disks.md', 'Remove or replace a disk'));
-  await until(async () => (await run(centre, 'predastore disk list')).includes('all of its shards'), WAIT_MS);
-  await follow(centre, 'disks.md', 'Remove or replace a disk');
-  expect(await run(centre, 'predastore disk list')).not.toContain('disk2');
 });
 
 testWithAws('Storage classes', async () => {
@@ -186,50 +182,14 @@ test('Start without the stored settings', async () => {
   writeFileSync(file, environment);
 });
 
-test('Go back to a backup', async () => {
-  const directory = join(first.nodeDir, 'metadata-copies');
+test('Start alone', async () => {
   await first.stop();
-  const backup = readdirSync(directory)
-    .filter((name) => name.endsWith('.copy'))
-    .toSorted()
-    .at(-1)!;
-  await follow(first, 'recovery.md', 'Go back to a backup', {
-    '/backup/metadata/FILE.copy': join(directory, backup),
-  });
   expect(await follow(first, 'recovery.md', 'A node waits at its start')).toContain('at its next start');
   // test/cluster/recovery/step-to-three.test.ts checks what these commands do during the move.
   await follow(first, 'cluster.md', 'From one member to three');
-  await run(first, 'predastore status --wait');
-  expect(await read(first)).toBe(BODY);
-});
-
-test('Add a machine', async () => {
-  const second = machines.add();
-  const [addToken, joinLine] = blocks.take('cluster.md', 'Add a machine').split('\n');
-  const [token] = /pdjoin1_\S+/.exec(await run(first, addToken!))!;
-  mkdirSync(second.directory);
-  await run(second, joinLine!, { 'pdjoin1_...': token, 'join -': `join - ${second.setupFlags.join(' ')}` });
   await follow(first, 'monitoring.md', 'Wait until the cluster has caught up');
   await followUntilAccepted(first, 'maintenance.md', 'Reboot a node');
-  expect(await read(second)).toBe(BODY);
-});
-
-test('Change, retire and reset a machine', async () => {
-  const [third, fourth] = [machines.add(), machines.add()];
-  await third.join(first);
-  await until(async () => (await first.log()).includes('"msg":"the metadata members change"'), WAIT_MS);
-  await run(first, 'predastore status --wait');
-  await fourth.join(first);
-  await follow(first, 'cluster.md', 'Change a weight or failure domain');
-  await run(first, 'predastore status --wait');
-  await followUntilAccepted(first, 'cluster.md', 'Metadata members');
-  await first.changeMembers('move', '4', '2', '--wait');
-  const retire = blocks.take('maintenance.md', 'Retire a machine');
-  await follow(first, 'maintenance.md', 'Retire a machine');
-  expect(await run(first, retire)).toContain('Node 4 is removed');
-  await follow(fourth, 'maintenance.md', 'Reset a removed machine', { 'reset  ': 'reset --yes' });
-  expect(readdirSync(fourth.dataDir)).toEqual([]);
-  expect(await read(third)).toBe(BODY);
+  expect(await read(first)).toBe(BODY);
 });
 
 testWithAws('no block is left out', () => {

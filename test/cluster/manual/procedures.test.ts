@@ -1,8 +1,7 @@
 // The procedures of the manual that need one machine run as they are printed, one after the other on the same
-// node. Until the last one, every object that the node has acknowledged is still readable.
+// node. Those that change its disks are in disks.test.ts.
 
-import { existsSync, readFileSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, readFileSync } from 'node:fs';
 import {
   CreateBucketCommand,
   DeleteObjectCommand,
@@ -21,7 +20,6 @@ let site: Deployment;
 beforeAll(async () => {
   site = await Deployment.create();
   await site.setUp({ domains: [''], code: '1+0' });
-  await site.first.json('config', 'set', 's3.signature_v2', 'none');
   await site.first.s3(5).send(new CreateBucketCommand({ Bucket: 'photos' }));
 }, WAIT_MS);
 
@@ -91,57 +89,6 @@ test('the filters of "Expire objects" are accepted', async () => {
   const request = { Bucket: 'photos', LifecycleConfiguration: { Rules } };
   await site.first.s3(5).send(new PutBucketLifecycleConfigurationCommand(request));
 });
-
-test(
-  'Survive the loss of any disk',
-  async () => {
-    await follow('disks.md', 'Add a disk', 1);
-    await follow('disks.md', 'Survive the loss of any disk', 1);
-    expect((await site.health()).reasons.join()).toContain('survive 1 failed disk');
-  },
-  WAIT_MS,
-);
-
-test(
-  'Recover from a lost disk that held only shards',
-  async () => {
-    await site.first.kill();
-    rmSync(join(site.mountPoints, 'disk2'), { recursive: true });
-    await site.first.start();
-    await follow('recovery.md', 'A disk that held only shards', 2);
-    expect((await site.health()).reasons.join()).toContain('survive 1 failed disk');
-    await site.expectIntact();
-  },
-  WAIT_MS,
-);
-
-test(
-  'Recover from a lost disk that held the data directory',
-  async () => {
-    await site.first.kill();
-    site.reinstall(site.first);
-    await follow('recovery.md', 'The disk with the data directory or the metadata', 1);
-    const [plan, apply, ...checks] = documentedCommands('recovery.md', 'Recover a node or a cluster', 4);
-    const steps = [plan, apply].map((step) => `${step.trim()} --disk /mnt/disk2/predastore\n`);
-    await site.run(site.first, [...steps, 'systemctl start predastore\n', ...checks].join(''));
-    await site.expectIntact();
-    expect(await site.first.json('config', 'get', 's3.signature_v2')).toMatchObject({
-      settings: [{ stored: 'none', values: [{ value: 'none', source: 'cluster' }] }],
-    });
-  },
-  WAIT_MS,
-);
-
-test(
-  'Put the metadata on a faster disk',
-  async () => {
-    await follow('disks.md', 'Put the metadata on a faster disk', 1);
-    await site.expectIntact();
-    // The cleanup must still find both s3d and its NATS server.
-    expect(await site.first.signal('SIGCONT')).toBe(2);
-  },
-  WAIT_MS,
-);
 
 test(
   'Start over after a trial',

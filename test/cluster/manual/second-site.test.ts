@@ -7,7 +7,9 @@ import { S3 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { documentedCommands } from '../../support/documented-commands.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
+import { commandsOn, runProcedureOn } from '../../support/procedures/runner.ts';
 import { followRemedy } from '../../support/remedies.ts';
+import { Terminal } from '../../support/terminal.ts';
 import { until } from '../../support/until.ts';
 
 const WAIT_MS = 120_000;
@@ -53,19 +55,35 @@ beforeAll(async () => {
 
 afterAll(() => machines.close());
 
-test('a failback brings the locks and tags that clients changed during the failover', async () => {
-  const object = { Bucket, Key: 'evidence' };
-  await s3At(edge).putObject({ ...object, Body: 'text', Tagging: 'temp=yes' });
-  await untilCaughtUp(edge);
-  await untilCaughtUp(centre);
-  await edge.stop();
-  expect(await isCaughtUp(centre)).toBe(false);
-  await s3At(centre).putObjectLegalHold({ ...object, LegalHold: { Status: 'ON' } });
-  await s3At(centre).deleteObjectTagging(object);
-  await edge.start();
-  await untilCaughtUp(centre);
-  const { ObjectLockLegalHoldStatus: hold, TagCount: tags = 0 } = await s3At(edge).headObject(object);
-  expect([hold, tags]).toEqual(['ON', 0]);
+test('a failback brings the objects, deletions, locks and tags of the failover', async () => {
+  const [wait] = documentedCommands('replication.md', 'Fail back', 1);
+  const keys: string[] = [];
+  const failOver = async () => {
+    const Key = `failover-${keys.length}`;
+    keys.push(Key);
+    for (const suffix of ['', '-deleted'])
+      await s3At(edge).putObject({ Bucket, Key: Key + suffix, Body: 'text', Tagging: 'temp=yes' });
+    await untilCaughtUp(edge);
+    await untilCaughtUp(centre);
+    await edge.stop();
+    expect(await isCaughtUp(centre)).toBe(false);
+    await s3At(centre).putObjectLegalHold({ Bucket, Key, LegalHold: { Status: 'ON' } });
+    await s3At(centre).deleteObjectTagging({ Bucket, Key });
+    await s3At(centre).deleteObject({ Bucket, Key: `${Key}-deleted` });
+    await s3At(centre).putObject({ Bucket, Key: `${Key}-new`, Body: 'text' });
+  };
+  const verify = async () => {
+    expect(await keysAt(edge, 'failover')).toEqual(keys.flatMap((key) => [key, `${key}-new`]));
+    for (const Key of keys) {
+      const head = await s3At(edge).headObject({ Bucket, Key });
+      expect([head.ObjectLockLegalHoldStatus, head.TagCount ?? 0]).toEqual(['ON', 0]);
+    }
+  };
+  const run = (machine, commands) => new Terminal(machine, { 'sleep 5': 'sleep 0.5' }).run(commands);
+  await runProcedureOn(
+    { run, write: failOver, verify },
+    { name: 'Fail back', steps: () => [() => edge.start(), ...commandsOn(centre, wait)] },
+  );
 });
 
 test('expiry waits for a version that the other site lacks, and then stays at its own site', async () => {

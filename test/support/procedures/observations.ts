@@ -3,10 +3,12 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, relative } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { IAM } from '@aws-sdk/client-iam';
 import { S3, type GetObjectRequest } from '@aws-sdk/client-s3';
 import { STS } from '@aws-sdk/client-sts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
+import { awsSigner } from '../aws-signer.ts';
 import type { Machine } from '../machines.ts';
 
 export const REFUSED = 'HTTP 403';
@@ -24,14 +26,30 @@ export class Clients {
   readonly s3: S3;
   readonly iam: IAM;
   readonly #config;
+  readonly #access: Machine['access'];
 
-  constructor(machine: Machine) {
+  constructor(machine: Machine, maxAttempts = 5) {
     const { region, credentials, requestHandler } = machine.s3().config;
     const { endpoint } = machine;
-    const options = { maxAttempts: 5, forcePathStyle: true, logger: silentLogger };
+    const options = { maxAttempts, forcePathStyle: true, logger: silentLogger };
     this.#config = { region, credentials, requestHandler, endpoint, ...options };
+    this.#access = machine.access;
     this.s3 = new S3(this.#config);
     this.iam = new IAM(this.#config);
+  }
+
+  /** Calls the admin API, which costs far less than a command. */
+  async admin(operation: string, request: object) {
+    const { protocol, host, hostname, port } = new URL(this.#config.endpoint);
+    const { accessKeyId, secretAccessKey, region } = this.#access;
+    const signed = await awsSigner({ accessKeyId, secretAccessKey }, region).sign({
+      ...{ method: 'POST', protocol, hostname, port: Number(port), path: `/-/admin/${operation}` },
+      ...{ headers: { host }, body: JSON.stringify(request) },
+    });
+    const { response } = await this.#config.requestHandler.handle(signed);
+    const reply = await text(response.body);
+    if (response.statusCode !== 200) throw new Error(`${operation} got ${response.statusCode}: ${reply}`);
+    return JSON.parse(reply);
   }
 
   s3As(credentials: Credentials): S3 {

@@ -8,6 +8,8 @@
 // The interruption kills one command and the node of its machine, as a power cut would. The node starts again
 // if it was running, and the operator repeats the command. FUZZ_SEED chooses the command and the moment.
 
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from '@jest/globals';
 import type { Machine } from '../machines.ts';
@@ -52,17 +54,34 @@ export function commandsOn(machine: Machine, ...blocks: readonly string[]): Step
   });
 }
 
-export async function runProcedure(store: Store, procedure: Procedure): Promise<void> {
+/** What a procedure must keep: a `Store`, or what a test of two sites has replicated. */
+export interface Subject {
+  /** Runs commands as the manual prints them, and throws if they fail. */
+  run(machine: Machine, commands: string): Promise<string>;
+  write(): Promise<void>;
+  verify(): Promise<void>;
+}
+
+export function runProcedure(store: Store, procedure: Procedure): Promise<void> {
+  const subject: Subject = {
+    run: (machine, commands) => store.site.run(machine, commands),
+    write: () => store.write(),
+    verify: () => verify(store, procedure),
+  };
+  return runProcedureOn(subject, procedure);
+}
+
+export async function runProcedureOn(subject: Subject, procedure: Procedure): Promise<void> {
   let durationsMs: number[] = [];
   for (const run of [1, 2, 3]) {
-    await store.write();
+    await subject.write();
     const steps = await procedure.steps(run);
-    const operator = new Operator(store, procedure);
+    const operator = new Operator(subject, procedure);
     try {
       if (run < 3) await operator.follow(steps);
       else await operator.followWithInterruption(steps, durationsMs);
       await procedure.after?.(operator.output, run);
-      await verify(store, procedure);
+      await subject.verify();
     } catch (error) {
       const place = `"${procedure.name}", run ${run}${operator.interruption}`;
       throw new Error(`${place}: ${(error as Error).message}`, { cause: error });
@@ -84,11 +103,11 @@ class Operator {
   interruption = '';
   /** Of each command. */
   readonly durationsMs: number[] = [];
-  readonly #store: Store;
+  readonly #subject: Subject;
   readonly #procedure: Procedure;
 
-  constructor(store: Store, procedure: Procedure) {
-    this.#store = store;
+  constructor(subject: Subject, procedure: Procedure) {
+    this.#subject = subject;
     this.#procedure = procedure;
   }
 
@@ -97,7 +116,7 @@ class Operator {
       const startMs = performance.now();
       if (typeof step === 'function') await step();
       else {
-        this.output += await this.#store.site.run(step.machine, step.text);
+        this.output += await this.#subject.run(step.machine, step.text);
         this.durationsMs.push(performance.now() - startMs);
       }
     }
@@ -124,17 +143,22 @@ class Operator {
   }
 
   async #interrupt({ machine, text }: Command, afterMs: number): Promise<void> {
-    const wasRunning = (await machine.pid()) !== undefined;
+    const wasRunning = isSetUp(machine) && (await machine.pid()) !== undefined;
     const [, action] = /^systemctl (\w+)/m.exec(text) ?? [];
     if (action === undefined) {
       const quoted = `'${text.replaceAll("'", String.raw`'\''`)}\n'`;
-      await this.#store.site.run(machine, `timeout -s KILL ${afterMs / 1000} sh -ec ${quoted} || true`);
+      await this.#subject.run(machine, `timeout -s KILL ${afterMs / 1000} sh -ec ${quoted} || true`);
     } else if (action !== 'stop') {
       await machine.stop();
       await machine.launch();
       await sleep(afterMs / 2);
     }
-    await machine.kill();
+    if (isSetUp(machine)) await machine.kill();
     if (wasRunning && action === undefined) await machine.start();
   }
+}
+
+/** False before a machine has joined. */
+function isSetUp({ configDir }: Machine): boolean {
+  return existsSync(join(configDir, 'environment'));
 }

@@ -50,6 +50,11 @@ export class Store {
     for (const [name, fact] of facts) this.#facts.set(name, { ...fact, expected });
   }
 
+  /** Leaves out of the description what a procedure gives up. */
+  forget(names: RegExp): void {
+    for (const name of this.#facts.keys()) if (names.test(name)) this.#facts.delete(name);
+  }
+
   /** Call it with a backup. The returned function makes the present state the expected one again. */
   remember(): () => void {
     const facts = new Map(this.#facts);
@@ -60,7 +65,7 @@ export class Store {
 
   /** Where the description that this machine gives is not the expected one. */
   async differences(via = this.site.first): Promise<Differences> {
-    const [clients, facts] = [new Clients(via), this.#facts.entries()];
+    const [clients, facts] = [new Clients(via, 1), this.#facts.entries()];
     const differences: Differences = {};
     const read = async () => {
       for (const [name, { question, expected }] of facts) {

@@ -97,7 +97,7 @@ export class Deployment {
   }
 
   async setUp({ domains, hasSecondDisk, code, classCopies }: Shape, release?: string): Promise<void> {
-    const first = this.#newMachine(release);
+    const first = this.newMachine(release);
     await first.init('--no-start');
     await this.run(first, `printf '\\n${SHORT_GRACES}' >> /etc/predastore/cluster.toml`);
     await first.start();
@@ -120,7 +120,7 @@ export class Deployment {
     domain = '',
     release,
   }: { domain?: string; release?: string | undefined } = {}): Promise<Machine> {
-    const machine = this.#newMachine(release);
+    const machine = this.newMachine(release);
     const flags = domain === '' ? [] : ['--domain', domain];
     if (this.#mounts === undefined) await machine.join(this.first, ...flags);
     else {
@@ -135,7 +135,7 @@ export class Deployment {
 
   /** A gateway without storage, which is none of `members`. */
   async addGateway(): Promise<Machine> {
-    const gateway = this.#newMachine(undefined);
+    const gateway = this.newMachine();
     await gateway.join(this.first, '--no-storage');
     return gateway;
   }
@@ -323,7 +323,8 @@ export class Deployment {
     rmSync(this.mountPoints, { recursive: true, force: true });
   }
 
-  #newMachine(release: string | undefined): Machine {
+  /** A machine on which nothing is set up yet. */
+  newMachine(release?: string): Machine {
     const mounts = this.#mounts;
     const prefix = [...(mounts?.prefix ?? []), ...(this.links?.addMachine() ?? [])];
     const machine = Object.assign(this.#machines.add({ prefix }), { release });
