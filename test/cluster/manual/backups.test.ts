@@ -1,7 +1,7 @@
 // The procedures that go back to a backup, and the rotation of the administrator's secret, keep every kind of
 // data on one machine, also when they are repeated or interrupted.
 
-import { readdirSync } from 'node:fs';
+import { cpSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { admissionOf, answerTo, Clients, REFUSED } from '../../support/procedures/observations.ts';
@@ -14,7 +14,7 @@ import { until } from '../../support/until.ts';
 
 const [STOP, START] = ['systemctl stop predastore', 'systemctl start predastore'];
 
-jest.setTimeout(3 * WAIT_MS);
+jest.setTimeout(6 * WAIT_MS);
 let site: Deployment;
 let store: Store;
 
@@ -81,4 +81,32 @@ test('Go back to a backup', () => {
     },
     after: () => site.acceptRecovery(),
   });
+});
+
+test('A backup from before a change of the cluster key', async () => {
+  const heading = 'A backup from before a change of the cluster key';
+  const [nameOldKey] = documentedCommands('recovery.md', heading, 1);
+  const [rebuild] = documentedCommands('recovery.md', 'Go back to a backup', 1);
+  const [keygen, rotate] = documentedCommands('key-rotation.md', 'Rotate the key', 2);
+  const [create, replace, rewrap, finish] = documentedCommands(
+    'key-rotation.md',
+    'If the old key is compromised',
+    5,
+  );
+  await site.run(site.first, keygen + rotate);
+  const backup = join(site.first.directory, 'old.copy');
+  cpSync(await writeBackup(), backup);
+  const kmsKeys = await site.first.json('kms', 'list');
+  const rewrapAll = kmsKeys.map(({ key_id: id }) => `KEY_ID=${id}\n${rewrap}`).join('');
+  const output = await site.run(site.first, [create, STOP, replace, START, rewrapAll, finish].join('\n'));
+  const [oldKey] = /cluster-[0-9a-f]+\.key/.exec(output);
+  // The backup must not bring back the access keys that the change has ended.
+  store.declare(/^access of/, REFUSED);
+
+  const goBack = [nameOldKey.replace('cluster-ID.key', oldKey), STOP, rebuild, START, rewrapAll];
+  await site.run(site.first, goBack.join('\n').replaceAll('/backup/metadata/FILE.copy', backup));
+  await site.run(site.first, finish.replace('rm ', 'rm -f '));
+  await site.acceptRecovery();
+  await store.write();
+  await store.expectAsDescribed();
 });

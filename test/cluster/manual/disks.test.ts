@@ -12,7 +12,7 @@ import { until } from '../../support/until.ts';
 
 const [ADD_DISK] = documentedCommands('disks.md', 'Add a disk', 1);
 
-jest.setTimeout(3 * WAIT_MS);
+jest.setTimeout(6 * WAIT_MS);
 let site: Deployment;
 let store: Store;
 
