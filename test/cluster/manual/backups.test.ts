@@ -45,7 +45,10 @@ test("Rotate the administrator's secret", () => {
     steps: () => {
       const { accessKeyId, secretAccessKey } = site.first.access;
       oldKey = { accessKeyId, secretAccessKey };
-      return commandsOn(site.first, blocks.replaceAll('new.secret', join(site.first.directory, 'new.secret')));
+      return commandsOn(
+        site.first,
+        blocks.replaceAll('new.secret', join(site.first.directory, 'new.secret')),
+      );
     },
     alreadyDone: /rm: cannot remove/,
     after: async () =>

@@ -53,7 +53,9 @@ test('Too many lost machines', () => {
     remedy: async (checkOutput) => {
       expect(checkOutput).toMatch(/lost/);
       const differences = Object.entries(await store.differences());
-      expect(differences.filter(([name, { found }]) => !name.startsWith('content') || !isOutage(found))).toEqual([]);
+      expect(
+        differences.filter(([name, { found }]) => !name.startsWith('content') || !isOutage(found)),
+      ).toEqual([]);
       await site.run(site.first, 'predastore lost discard --all --partly-readable --yes');
       for (const [name] of differences) store.declare(new RegExp(`^${name}$`), ABSENT);
       const { s3 } = new Clients(site.first);

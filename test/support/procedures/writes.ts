@@ -142,7 +142,8 @@ export class Round {
     this.#note(`without its key ${nameOf(customer)}`, 'HTTP 400', contentOf(customer));
     await this.#put(kms, 5_000, { ServerSideEncryption: 'aws:kms' });
     this.#note(`encryption ${nameOf(kms)}`, 'aws:kms', headerOf(kms, 'ServerSideEncryption'));
-    if (this.#number > 1) await this.#clients.admin('AdminKms', { action: 'rotate', key: 'alias/rotated', account: ACCOUNT });
+    if (this.#number > 1)
+      await this.#clients.admin('AdminKms', { action: 'rotate', key: 'alias/rotated', account: ACCOUNT });
     const rotated = { ServerSideEncryption: 'aws:kms', SSEKMSKeyId: 'alias/rotated' } as const;
     await this.#put(this.#at('sse-kms-rotated'), 5_000, rotated);
   }
@@ -208,7 +209,9 @@ export class Round {
   async #snapshot(): Promise<void> {
     const at = { Bucket: VOLUMES, Key: 'block' };
     const { Body } = await this.#put(at, LARGE_BYTES);
-    const snapshot = await this.#clients.admin('AdminSnapshots', { CreateSnapshot: { Buckets: [VOLUMES], Name: this.#name } });
+    const snapshot = await this.#clients.admin('AdminSnapshots', {
+      CreateSnapshot: { Buckets: [VOLUMES], Name: this.#name },
+    });
     const [alias] = /[\w-]+-s3alias/.exec(JSON.stringify(snapshot))!;
     const fork = `kinds-fork-${this.#number}`;
     const ForkBucket = { SourceBucket: VOLUMES, Bucket: fork, Snapshot: this.#name };
