@@ -114,7 +114,9 @@ test('Put the metadata on a faster disk', () => {
     steps: (run) => {
       const from = run === 1 ? '/var/lib/predastore' : `/mnt/fast${run - 1}/predastore`;
       const block = move.replaceAll('/mnt/fast', `/mnt/fast${run}`).replaceAll('/var/lib/predastore', from);
-      return commandsOn(site.first, block);
+      // A later move takes the label along.
+      const label = run === 1 ? '' : `${from}/node-1/metadata-label.json `;
+      return commandsOn(site.first, block.replace('mv ', `mv ${label}`));
     },
     alreadyDone: /mv: cannot stat/,
     // The cleanup must still find both s3d and its NATS server.
