@@ -21,10 +21,19 @@ export interface KeyFile {
 
 /** Resolves with the path of the copy, which has the owner of the encryption key file. */
 export async function keepKey(encryptionKeyFile: string, role: KeyRole, key: Buffer): Promise<string> {
-  const name = `${role}-${deriveSecret(key, 'kept key name v1', NAME_BYTES).toString('hex')}.key`;
-  const path = join(dirname(encryptionKeyFile), name);
+  const path = join(dirname(encryptionKeyFile), keptName(role, key));
   await replaceFile(path, key, PRIVATE_MODE, await stat(encryptionKeyFile));
   return path;
+}
+
+/** Whether the name of the file follows from `content`, which shows that `keepKey` has written it. */
+export function isKeptKey(path: string, content: Buffer): boolean {
+  const role = roleOfKept(path);
+  return role !== undefined && basename(path) === keptName(role, content);
+}
+
+function keptName(role: KeyRole, key: Buffer): string {
+  return `${role}-${deriveSecret(key, 'kept key name v1', NAME_BYTES).toString('hex')}.key`;
 }
 
 /** Undefined for a file that `keepKey` has not named. */

@@ -1,13 +1,14 @@
 // `predastore reset` on machines that have joined and never started.
 
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { copyFileSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/base/core/ids.ts';
 import { readLayoutCopy, writeLayoutCopy } from '../../../src/cluster/layout/layout-copy.ts';
 import { loadConfig } from '../../../src/contracts/config/load-config.ts';
 import { dataDirectoryOf } from '../../../src/storage/data-directory/data-directory.ts';
+import { keepKey } from '../../../src/storage/data-directory/kept-keys.ts';
 import { PREDASTORE } from '../../support/cluster.ts';
 import { EnrollmentBench } from '../../support/enrollment-bench.ts';
 
@@ -47,22 +48,29 @@ test.each([
   120_000,
 );
 
-test('a reset deletes the copies of its keys, and does not begin beside any other key', async () => {
+test('a reset deletes its present and earlier keys, and does not begin beside any other key', async () => {
   const { id, directory, basePath, configFile } = await bench.join(5, await bench.token());
   const data = dataDirectoryOf(basePath, nodeId(id));
   await writeLayoutCopy(data, { ...readLayoutCopy(data, loadConfig(configFile)), removed: [id] });
   const command = [PREDASTORE, 'reset', '--yes', '--config-dir', directory];
   const reset = () => spawnSync(process.execPath, command, { encoding: 'utf8' });
-  mkdirSync(join(directory, 'old'));
-  for (const name of ['new.key', '.copy', 'old/any-name'])
-    copyFileSync(join(directory, 'encryption.key'), join(directory, name));
+  const keyFile = join(directory, 'encryption.key');
+  const backup = `${directory}-backup/encryption.key`;
+  const nested = join(directory, 'other-node', 'encryption.key');
+  for (const file of [backup, nested]) mkdirSync(dirname(file));
+  symlinkSync(dirname(backup), join(directory, 'backup'));
+  for (const file of [join(directory, 'new.key'), join(directory, '.copy'), backup, nested])
+    copyFileSync(keyFile, file);
+  copyFileSync(await keepKey(keyFile, 'encryption', Buffer.alloc(32, 201)), join(directory, 'previous.key'));
+  const misnamed = await keepKey(keyFile, 'cluster', Buffer.alloc(32, 202));
+  writeFileSync(misnamed, Buffer.alloc(32, 200));
+  await keepKey(keyFile, 'cluster', Buffer.alloc(32, 203));
   writeFileSync(join(directory, 'password'), 'p'.repeat(32));
-  const earlier = join(directory, 'before-june');
-  writeFileSync(earlier, Buffer.alloc(32, 200));
   const before = readdirSync(directory);
-  expect(reset()).toMatchObject({ status: 1, stderr: expect.stringContaining(`rotation: ${earlier}. `) });
+  expect(reset()).toMatchObject({ status: 1, stderr: expect.stringContaining(`: ${misnamed}, ${nested}. `) });
   expect(readdirSync(directory)).toEqual(before);
-  rmSync(earlier);
+  for (const file of [misnamed, nested]) rmSync(file);
   expect(reset()).toMatchObject({ status: 0 });
-  expect(readdirSync(directory, { recursive: true }).sort()).toEqual(['old', 'password']);
+  expect(readdirSync(directory).sort()).toEqual(['backup', 'other-node', 'password']);
+  expect(readdirSync(dirname(backup))).toEqual(['encryption.key']);
 }, 120_000);

@@ -6,8 +6,8 @@
 //      has the label of this node and cluster.
 //   3. The cluster record, the keys and the configuration go last. Until they are gone, a marker file names
 //      them and stands for the proof of removal, so an interrupted reset can be repeated.
-//   4. No key stays. Copies of the node's keys are deleted with them. Any other key may be the last copy of
-//      an earlier one, so the reset does not begin until the operator has moved or deleted it.
+//   4. No key stays. The keys that `s3d rotate-key` has kept, and copies beside the node's keys, are deleted.
+//      Any other key may be needed, so the reset does not begin until the operator has moved or deleted it.
 
 import { existsSync } from 'node:fs';
 import { readdir, readFile, rm, stat } from 'node:fs/promises';
@@ -210,11 +210,9 @@ async function deletionsOf(node: RemovedNode): Promise<Deletions> {
   const candidates = [...entries, ...(await Promise.all(nested)).flat()].filter(
     (one) => !paths.includes(one),
   );
-  const { copies, unknown } = await leftKeys(settings, [...new Set(candidates)]);
+  const { copies, unknown } = await leftKeys(directory, settings, [...new Set(candidates)]);
   if (unknown.length > 0) throw unknownKeys(unknown);
-  // The marker names only files of the configuration directory, so the other copies go first.
-  paths.unshift(...copies.filter((path) => dirname(path) !== directory));
-  paths.push(...copies.filter((path) => dirname(path) === directory));
+  paths.push(...copies);
   return {
     paths: [...new Set(paths)].filter((path) => existsSync(path)),
     notes: [
@@ -227,7 +225,7 @@ async function deletionsOf(node: RemovedNode): Promise<Deletions> {
 function unknownKeys(paths: readonly string[]): CommandError {
   return new CommandError(
     EXIT.failed,
-    `this machine has keys that the node does not use, probably from a key rotation: ${paths.join(', ')}. They may open the cluster or its backups, and may be the last copies, so nothing was deleted. Move them to protected storage or delete them, and repeat the command.`,
+    `this machine has keys that the node does not use: ${paths.join(', ')}. They may open the cluster or its backups, and may be the last copies or belong to another node, so nothing was deleted. Move them to protected storage or delete them, and repeat the command.`,
   );
 }
 
