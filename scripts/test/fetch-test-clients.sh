@@ -15,6 +15,9 @@ need rclone rclone
 need restic restic
 need s3cmd s3cmd
 need s3fs s3fs
+# The blocks of docs/guide/proxies.md run in them.
+need nginx nginx-light
+need haproxy haproxy
 # The console is tested in them.
 need chromium-headless-shell chromium-headless-shell
 command -v firefox >/dev/null || need firefox-esr firefox-esr

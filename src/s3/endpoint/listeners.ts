@@ -1,5 +1,8 @@
 // Keeps the TCP listeners of a process open: the S3 endpoint and, where enabled, plain HTTP and those of
 // features. When the node starts again, only a listener whose settings have changed is replaced.
+//
+// The exception is the port of a load balancer, which is open only while the node serves. nginx does not
+// buffer an upload, so it can pass one to another node only if this one has refused the connection.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -18,6 +21,7 @@ import type { SiteRouter } from '../gateway/operation.ts';
 import type { RequestGate } from '../gateway/request-gate.ts';
 
 const MAIN_SETTING = '[s3] port';
+const PLAIN_SETTING = '[s3] http_port';
 /** A connection through the TLS front takes its TCP socket and both ends of a socket pair. */
 const FRONT_DESCRIPTORS = 3;
 
@@ -68,6 +72,7 @@ export class Listeners {
   readonly #parts: ListenersParts;
   /** By setting. */
   readonly #open = new Map<string, OpenListener>();
+  #ofBalancer: Pick<OpenListener, 'plan' | 'connectionsMax'> | undefined;
   #handshakeFailures: HandshakeFailures | undefined;
 
   constructor(parts: ListenersParts) {
@@ -88,13 +93,16 @@ export class Listeners {
   /** Call it while no request is running, because a listener that is replaced cuts its connections. */
   async apply(plan: ListenersPlan): Promise<void> {
     const { store } = this.#parts;
-    const wanted = wantedBy(plan);
+    const all = wantedBy(plan);
+    const ofBalancer = all.find(({ setting }) => setting === PLAIN_SETTING && balancersOf(plan).length > 0);
+    const wanted = all.filter((one) => one !== ofBalancer);
     const inherited = await Promise.all(wanted.map(async (one) => store?.take(one)));
     const identities = wanted.map(identityOf);
     const outdated = [...this.#open.values()].filter((open) => !identities.includes(identityOf(open.plan)));
     if (outdated.length > 0 || store?.inheritedPorts[0] !== undefined) await store?.clear();
     await this.#close(outdated, 0);
-    const connectionsMax = connectionsFor(wanted, descriptorsLimit());
+    const connectionsMax = connectionsFor(all, descriptorsLimit());
+    this.#ofBalancer = ofBalancer && { plan: ofBalancer, connectionsMax };
     for (const [index, one] of wanted.entries()) {
       const open = this.#open.get(one.setting) ?? (await this.#listen(one, connectionsMax, inherited[index]));
       const { listener } = open;
@@ -102,6 +110,18 @@ export class Listeners {
       one.certificate?.follow((next) => listener.secure({ ...next, minVersion: one.minVersion }));
       await store?.keep(present(listener.descriptor, 'the socket of a listener'));
     }
+  }
+
+  /** systemd does not get this socket, because it would accept connections between two processes. */
+  async openForBalancer(): Promise<void> {
+    if (this.#ofBalancer === undefined || this.#open.has(PLAIN_SETTING)) return;
+    await this.#listen(this.#ofBalancer.plan, this.#ofBalancer.connectionsMax, undefined);
+  }
+
+  /** Requests that are running may take `drainMs`. */
+  async closeForBalancer(drainMs: number): Promise<void> {
+    const open = this.#ofBalancer && this.#open.get(PLAIN_SETTING);
+    if (open !== undefined) await this.#close([open], drainMs);
   }
 
   /** Logs what is served where. */
@@ -152,6 +172,12 @@ export class Listeners {
   }
 }
 
+/** The trusted proxies, if they have another node to choose. */
+export function balancersOf({ config, node }: Pick<ListenersPlan, 'config' | 'node'>): readonly string[] {
+  const hasOthers = config.nodes.some(({ id, gateway }) => id !== node.id && gateway !== undefined);
+  return hasOthers ? config.s3.trustedProxies : [];
+}
+
 function wantedBy({ config, node, certificate, ofFeatures }: ListenersPlan): readonly Wanted[] {
   const { gateway } = node;
   if (gateway === undefined) return [];
@@ -159,7 +185,7 @@ function wantedBy({ config, node, certificate, ofFeatures }: ListenersPlan): rea
   const plain = plainListenerOf(config, node);
   const plans: readonly ListenerPlan[] = [
     { setting: MAIN_SETTING, serves: 'S3', details, ...gateway, certificate },
-    ...(plain ? [{ setting: '[s3] http_port', serves: 'S3 without encryption', ...plain }] : []),
+    ...(plain ? [{ setting: PLAIN_SETTING, serves: 'S3 without encryption', ...plain }] : []),
     ...ofFeatures,
   ];
   const minVersion = config.s3.minTlsVersion;

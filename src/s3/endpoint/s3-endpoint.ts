@@ -1,7 +1,9 @@
 // The S3 ports of a process. They are open from early in its start until it exits, and requests wait at the
 // gate whenever no components are behind them: in the first start, a restart, a change of role and the stop.
 //
-// Invariant: health checks never wait. They fail from the moment when this node alone stops serving.
+// Invariants:
+//   1. Health checks never wait. They fail from the moment when this node alone stops serving.
+//   2. From that moment, a load balancer does not wait either, because it can use the other nodes.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
@@ -16,8 +18,9 @@ import type { GatewayOptions, RequestHandler } from '../gateway/gateway.ts';
 import type { Readiness } from '../gateway/node-routes.ts';
 import type { SiteRouter } from '../gateway/operation.ts';
 import { RequestGate } from '../gateway/request-gate.ts';
+import { isFromProxy } from '../gateway/sender.ts';
 import { answerWhileWaiting } from '../gateway/waiting-listener.ts';
-import { Listeners, type ListenersPlan } from './listeners.ts';
+import { balancersOf, Listeners, type ListenersPlan } from './listeners.ts';
 
 /** Where `npm run build` puts the files of the console. */
 export const CONSOLE_DIRECTORY = join(PROJECT_DIRECTORY, 'dist/src/tools/console');
@@ -45,6 +48,7 @@ export class S3Endpoint {
   /** These two last through a change of role, but not through a restart, which may change their settings. */
   #workers: WorkerPool | undefined;
   #quic: HttpQuicServer | undefined;
+  #balancers: readonly string[] = [];
   #isAnnounced = false;
   #release: (() => void) | undefined;
   #notReady: string | undefined;
@@ -54,7 +58,10 @@ export class S3Endpoint {
   #wasCaughtUp = false;
 
   constructor(runtime: Runtime, store?: SocketStore) {
-    this.gate = new RequestGate(runtime.clock);
+    this.gate = new RequestGate(
+      runtime.clock,
+      (request) => (this.#ending ?? this.#notReady) !== undefined && isFromProxy(request, this.#balancers),
+    );
     this.#runtime = runtime;
     this.#listeners = new Listeners({
       ...runtime,
@@ -78,6 +85,7 @@ export class S3Endpoint {
     this.#hold();
     this.#notReady = STARTING;
     this.#ending = undefined;
+    this.#balancers = balancersOf(plan);
     await Promise.all([this.#closeWorkers(0), this.#closeQuic()]);
     this.#isAnnounced = false;
     await this.#listeners.apply(plan);
@@ -109,6 +117,7 @@ export class S3Endpoint {
       const address = { host: main.plan.host, port: main.listener.port, connectionsMax: main.connectionsMax };
       await startGatewayWorkers(this.#workers, plan, address);
     }
+    if (!this.isEnding) await this.#listeners.openForBalancer();
     if (isFirst) this.#listeners.announce();
     this.#isAnnounced = true;
     if (!this.isEnding) {
@@ -126,13 +135,14 @@ export class S3Endpoint {
     this.#ending = reason;
     // The clients of the workers connect to the main thread, which can hold their requests.
     const workersClosed = this.#closeWorkers(SERVING_DRAIN_MS + HOLDING_DRAIN_MS);
+    const balancerClosed = this.#listeners.closeForBalancer(SERVING_DRAIN_MS + HOLDING_DRAIN_MS);
     await Promise.all([
       this.gate.drain(SERVING_DRAIN_MS),
       settledWithin(this.#runtime.clock, SERVING_DRAIN_MS, workersClosed),
     ]);
     this.#hold();
     if (!(await this.gate.drain(HOLDING_DRAIN_MS))) this.gate.cutRunning();
-    await workersClosed;
+    await Promise.all([workersClosed, balancerClosed]);
   }
 
   releaseMemory(): void {

@@ -5,6 +5,7 @@
 //   1. A connection has at most one request here (connection.ts), so the connection limit bounds the queue.
 //   2. A held request whose client has gone is dropped. The client may have repeated it elsewhere.
 //   3. No request is held for longer than HOLD_MAX_MS. After that, requests get 503 until the release.
+//   4. A request that another node can serve instead is not held.
 
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -34,6 +35,7 @@ export interface GateFollower {
 export class RequestGate {
   follower: GateFollower | undefined;
   readonly #clock: Clock;
+  readonly #hasOtherNode: (request: IncomingMessage) => boolean;
   readonly #held: HeldRequest[] = [];
   /** The S3 requests that are running, with their ends. */
   readonly #running = new Map<IncomingMessage, Promise<void>>();
@@ -42,8 +44,10 @@ export class RequestGate {
   #hasExpired = false;
   #draining = drainingController();
 
-  constructor(clock: Clock) {
+  /** `hasOtherNode`: whether the sender of a request would pass it to a node that serves. */
+  constructor(clock: Clock, hasOtherNode: (request: IncomingMessage) => boolean = () => false) {
     this.#clock = clock;
+    this.#hasOtherNode = hasOtherNode;
   }
 
   get state(): 'open' | 'holding' | 'refusing' {
@@ -64,6 +68,11 @@ export class RequestGate {
   /** Calls `serve` now, or after the release. Probes are never held. */
   pass(request: IncomingMessage, response: ServerResponse, serve: () => Promise<void>): Promise<void> {
     if (this.#holds === 0 || isProbe(request)) return this.#run(request, serve);
+    if (this.#hasOtherNode(request)) {
+      // By default, nginx tries its next server after a closed connection, but not after a 503.
+      request.socket.destroy();
+      return Promise.resolve();
+    }
     // A machine that joins tries the other nodes.
     if (this.#hasExpired || request.url?.startsWith('/-/join/') === true) {
       refuseAsWaiting(response);

@@ -33,7 +33,7 @@ export type SenderResolver = (request: IncomingMessage) => Sender;
 
 /** Trusts the proxies in `trusted`, a list of addresses and CIDR ranges. */
 export function senderResolver(trusted: readonly string[]): SenderResolver {
-  const ranges = trusted.map(parseIpRange).filter((range) => range !== undefined);
+  const ranges = rangesOf(trusted);
   if (ranges.length === 0) return ({ socket }) => neighbour(socket);
   return ({ socket, headers }) => {
     const nearest = neighbour(socket);
@@ -46,6 +46,17 @@ export function senderResolver(trusted: readonly string[]): SenderResolver {
     // agree.
     return sender.address === other.address && sender.secure === other.secure ? sender : { secure: false };
   };
+}
+
+/** Whether one of the `trusted` proxies has passed a request on. Its machine may have clients of its own. */
+export function isFromProxy({ socket, headers }: IncomingMessage, trusted: readonly string[]): boolean {
+  const { address, endpoint } = neighbour(socket);
+  const report = headers['x-forwarded-for'] ?? headers['x-forwarded-proto'] ?? headers.forwarded;
+  return report !== undefined && endpoint === undefined && isIn(rangesOf(trusted), address);
+}
+
+function rangesOf(trusted: readonly string[]): readonly IpRange[] {
+  return trusted.map(parseIpRange).filter((range) => range !== undefined);
 }
 
 /** Caches the peer of each socket, which is the same for all of its requests. */
