@@ -2,7 +2,7 @@
 
 import { execFile } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
-import { rename, rm, writeFile } from 'node:fs/promises';
+import { chmod, copyFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import {
@@ -112,3 +112,20 @@ test('a node whose index was deleted rebuilds it at its start, and has every sha
   await put(22, 24);
   await expectObjects();
 }, 120_000);
+
+(process.getuid?.() === 0 ? test : test.skip)(
+  's3d rotate-key --new-key, run by root, switches a stopped node of another user',
+  async () => {
+    const user = 65534;
+    const pathOf = (name: string): string => join(cluster.directory, name);
+    await cluster.stop(1);
+    await copyFile(pathOf('encryption.key'), pathOf('cluster.key'));
+    await writeFile(pathOf('new.key'), randomBytes(32), { mode: 0o600 });
+    await chmod(cluster.directory, 0o755);
+    await run('chown', ['-R', `${user}:${user}`, pathOf('node-1'), pathOf('encryption.key')]);
+    const keys = ['--new-key', pathOf('new.key'), '--cluster-key-file', pathOf('cluster.key')];
+    expect(await s3d('rotate-key', ...keys)).toContain('the new key is in use');
+    expect((await stat(pathOf('node-1/segments/state'))).uid).toBe(user);
+  },
+  60_000,
+);

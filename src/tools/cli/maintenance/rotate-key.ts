@@ -23,6 +23,7 @@ import { requireClusterKeyOfDisks } from '../../../storage/disks/cluster-key-of-
 import { isWrappedWith, rotateMasterKeyOffline } from '../../../storage/segments/master-key-rotation.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
 import { EXIT, misuse, reportEvent, type Flags } from '../command.ts';
+import { becomeNodeUser } from '../recover/local-nodes.ts';
 import { printMessage } from '../terminal.ts';
 import { firstOf, sourcesOf, type Flag, type S3dFlags } from '../s3d-flags.ts';
 import { neededKeys } from './needed-keys.ts';
@@ -113,6 +114,9 @@ async function installEncryptionKey(node: KeyedNode, masterKey: Buffer): Promise
     return { outcome: placedText(node.settings.encryptionKeyFile, kept), notes: ['Restart the node.'] };
   const files = node.files.filter(({ path }) => path !== node.settings.encryptionKeyFile);
   if (kept !== undefined) files.unshift({ path: kept, key: node.keys.masterKey });
+  // Root may be needed for the key files, but must not write to the disks of a stopped node.
+  if ((await runningNode(node.directory)) === undefined)
+    await becomeNodeUser([node.settings], pathsOf(node), false);
   return finish({ ...node, files, keys: { ...node.keys, masterKey } });
 }
 

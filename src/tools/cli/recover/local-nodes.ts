@@ -1,4 +1,4 @@
-// Finds the nodes that `predastore recover` works on, and continues as their user.
+// Finds the nodes that `predastore recover` works on, and lets a command continue as their user.
 
 import { existsSync, statSync, type Stats } from 'node:fs';
 import { lchown, readdir } from 'node:fs/promises';
