@@ -20,6 +20,8 @@ import { readBackup, writeRecords } from './backup-format.ts';
 
 type Keys = readonly KmsKeyRecord[];
 
+export const UNFINISHED_PREFIX = 'unfinished-';
+
 export function keyFilesDirectory(dataDirectory: string): string {
   return join(dataDirectory, 'rebuild', 'kms-keys');
 }
@@ -59,7 +61,7 @@ export class KeyFiles {
 
   /** Resolves with the keys once they are durable. The caller changes a file only once at a time. */
   async change(name: string, changed: (keys: Keys) => Keys): Promise<Keys> {
-    const [path, temporary] = [join(this.directory, name), join(this.directory, `unfinished-${name}`)];
+    const [path, temporary] = [join(this.directory, name), join(this.directory, UNFINISHED_PREFIX + name)];
     await ifExists(systemFiles.unlink(temporary));
     const { keys: before, damage } = await readKeyFile(path);
     if (damage !== undefined) {

@@ -3,12 +3,13 @@
 
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { PredastoreError } from '../../../base/core/errors.ts';
 import { systemFiles } from '../../../base/platform/files.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import { kmsKeyCipher } from '../../../cluster/start-identities.ts';
 import type { KmsKeyRecord } from '../../../contracts/records.ts';
 import { liveCopies } from '../../../features/kms/copies/copy-rules.ts';
-import { keyFilesDirectory, readKeyFile } from '../../../objects/recovery/key-files.ts';
+import { keyFilesDirectory, readKeyFile, UNFINISHED_PREFIX } from '../../../objects/recovery/key-files.ts';
 import type { DataDirectory } from '../../../storage/data-directory/data-directory.ts';
 import type { KeyFile } from '../../../storage/data-directory/kept-keys.ts';
 import type { NodeKeys } from '../../../storage/data-directory/node-keys.ts';
@@ -86,8 +87,16 @@ async function reasonsOfDisks({ present, skipped, keys }: LocalKeys, key: Buffer
 async function kmsCopies({ path }: DataDirectory): Promise<readonly KmsKeyRecord[]> {
   const directory = keyFilesDirectory(path);
   const copies: KmsKeyRecord[] = [];
-  for (const name of (await ifExists(readdir(directory))) ?? [])
-    copies.push(...liveCopies((await readKeyFile(join(directory, name))).keys));
+  for (const name of (await ifExists(readdir(directory))) ?? []) {
+    const { keys, damage } = await readKeyFile(join(directory, name));
+    // The node may be writing an unfinished file, whose predecessor is still there.
+    if (damage !== undefined && !name.startsWith(UNFINISHED_PREFIX))
+      throw new PredastoreError(
+        'metadata-corrupt',
+        `${join(directory, name)} is damaged, so it is unknown which keys the node needs. Restart the node, which writes the file again, and repeat this command.`,
+      );
+    copies.push(...liveCopies(keys));
+  }
   return copies;
 }
 

@@ -1,6 +1,6 @@
 // The copies of a KMS key keep every earlier wrapping, which must not make a retired cluster key look needed.
 
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
@@ -35,6 +35,8 @@ test('the second change of the cluster key needs only the key of the first', asy
     expect(await needed(third, second)).toEqual(['second']);
     await copies.change(keyFileOf(id), (before) => [...before, under(third, 'a', 'b', 'c')]);
     expect(await needed(third, second)).toEqual([]);
+    truncateSync(join(copies.directory, keyFileOf(id)), 40);
+    await expect(needed(third, second)).rejects.toThrow('it is unknown which keys the node needs');
   } finally {
     rmSync(path, { recursive: true });
   }
