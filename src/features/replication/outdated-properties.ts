@@ -51,11 +51,12 @@ function verifiedProperties(
 ): readonly RevisedProperty[] {
   const sendsChanges = record.replication !== 'REPLICA' || isRefill === true || takesReplicas(rule);
   if (!sendsChanges || destination.store !== 'predastore') return [];
-  const names: RevisedProperty[] = ['tags', 'acl'];
-  if (record.legalHold === 'ON') names.push('legalHold');
-  if (record.retention !== undefined && !hasExpired(parts, record)) names.push('retention');
-  const sentAfterBytes = unsentProperties(record);
-  return names.filter((name) => sentAfterBytes.includes(name));
+  const locks: RevisedProperty[] = [];
+  if (record.legalHold === 'ON') locks.push('legalHold');
+  if (record.retention !== undefined && !hasExpired(parts, record)) locks.push('retention');
+  // A lock that came with the bytes may be a change that the restored origin has lost.
+  const wanted = [...unsentProperties(record), ...(isRefill === true ? locks : [])];
+  return (['tags', 'acl', ...locks] as const).filter((name) => wanted.includes(name));
 }
 
 function revisedProperties({ revised = {} }: Version): readonly RevisedProperty[] {
