@@ -47,7 +47,11 @@ export interface AccessKeysOptions {
   readonly records: AccessKeyRecords;
   readonly configured: ConfiguredCredentials;
   /** Undefined if the key has expired, or the role has ended its sessions of that time. */
-  readonly roleIdentity: (key: AccessKeyRecord, role: AssumedRole) => MaybePromise<Identity | undefined>;
+  readonly roleIdentity: (
+    key: AccessKeyRecord,
+    role: AssumedRole,
+    heldMs: number,
+  ) => MaybePromise<Identity | undefined>;
   readonly cipher: SecretCipher;
   readonly nowMs: () => number;
   readonly logger: Logger;
@@ -75,27 +79,34 @@ export class AccessKeys implements CredentialSource, IdentitySource {
   }
 
   /** These keys are permanent, so a request with a session token belongs to another source. */
-  find(id: string, sessionToken?: string): MaybePromise<Credential | undefined> {
+  find(id: string, sessionToken?: string, heldMs = 0): MaybePromise<Credential | undefined> {
     if (sessionToken !== undefined) return undefined;
-    return whenResolved(this.#options.records.find(id), (record) => record && this.#credential(record));
+    return whenResolved(
+      this.#options.records.find(id),
+      (record) => record && this.#credential(record, heldMs),
+    );
   }
 
-  identityOf(account: string, principalArn: string | undefined): MaybePromise<ResolvedIdentity | undefined> {
+  identityOf(
+    account: string,
+    principalArn: string | undefined,
+    heldMs = 0,
+  ): MaybePromise<ResolvedIdentity | undefined> {
     const { records } = this.#options;
     if (principalArn === undefined || isRootArn(principalArn))
       return records.hasAccount(account) ? { caller: accountCaller(account) } : undefined;
     const [, named, id] = PRINCIPAL.exec(principalArn) ?? [];
     if (named !== account || id === undefined) return undefined;
     return whenResolved(records.find(id), (record) =>
-      record?.account === account ? this.#identity(record) : undefined,
+      record?.account === account ? this.#identity(record, heldMs) : undefined,
     );
   }
 
-  #identity(record: AccessKeyRecord): MaybePromise<ResolvedIdentity | undefined> {
+  #identity(record: AccessKeyRecord, heldMs: number): MaybePromise<ResolvedIdentity | undefined> {
     if (record.status !== undefined) return 'suspended';
-    if (this.#credential(record) === undefined) return undefined;
+    if (this.#credential(record, heldMs) === undefined) return undefined;
     if (record.derived === undefined) return this.#user(record);
-    return whenResolved(this.#userOf(record, record.derived), (user) => {
+    return whenResolved(this.#userOf(record, record.derived, heldMs), (user) => {
       if (user === undefined) return 'suspended';
       const identity = this.#derived.get(user) ?? { ...user, neverOperator: true };
       this.#derived.set(user, identity);
@@ -103,12 +114,16 @@ export class AccessKeys implements CredentialSource, IdentitySource {
     });
   }
 
-  #userOf(record: AccessKeyRecord, derived: KeyDerivation): MaybePromise<Identity | undefined> {
+  #userOf(
+    record: AccessKeyRecord,
+    derived: KeyDerivation,
+    heldMs: number,
+  ): MaybePromise<Identity | undefined> {
     const { records, roleIdentity } = this.#options;
-    if (derived.role !== undefined) return roleIdentity(record, derived.role);
+    if (derived.role !== undefined) return roleIdentity(record, derived.role, heldMs);
     if (derived.userCreated === undefined) return this.#user(record);
     return whenResolved(records.findUser(derived.user), (first) =>
-      isFirstKeyOf(record, first) && !this.#hasExpired(first) ? this.#user(first) : undefined,
+      isFirstKeyOf(record, first) && !this.#hasExpired(first, heldMs) ? this.#user(first) : undefined,
     );
   }
 
@@ -138,16 +153,16 @@ export class AccessKeys implements CredentialSource, IdentitySource {
     return withMinioRules(user, this.#policies(id, withoutExplicitDenies(policy, record.iam.policies)));
   }
 
-  #hasExpired({ created, expires, holder, derived }: AccessKeyRecord): boolean {
+  #hasExpired({ created, expires, holder, derived }: AccessKeyRecord, heldMs: number): boolean {
     if (expires === undefined) return false;
     const nowMs = this.#options.nowMs();
-    if (Date.parse(expires) <= nowMs) return true;
+    if (Date.parse(expires) <= nowMs - heldMs) return true;
     // A key that a session created while the clock was ahead would outlast the limit of its role.
     return (holder ?? derived?.role) !== undefined && isFutureStamp(Date.parse(created), nowMs);
   }
 
-  #credential(record: AccessKeyRecord): Credential | undefined {
-    if (record.status !== undefined || this.#hasExpired(record)) return undefined;
+  #credential(record: AccessKeyRecord, heldMs: number): Credential | undefined {
+    if (record.status !== undefined || this.#hasExpired(record, heldMs)) return undefined;
     let credential = this.#credentials.get(record);
     if (credential === undefined) {
       credential = this.#readCredential(record);

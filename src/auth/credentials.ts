@@ -50,7 +50,12 @@ export interface CredentialEntry {
 
 /** Finds the owner of an access key; `undefined`: unknown. A failure of the source itself is thrown. */
 export interface CredentialSource {
-  find(accessKeyId: string, sessionToken?: string): Credential | undefined | Promise<Credential | undefined>;
+  /** A key or session that has expired within the last `heldMs` is still found (`RequestOrigin`). */
+  find(
+    accessKeyId: string,
+    sessionToken?: string,
+    heldMs?: number,
+  ): Credential | undefined | Promise<Credential | undefined>;
 }
 
 /** The ids that `Credential=<key>/<date>/…` can carry unambiguously. */
@@ -151,12 +156,18 @@ export class IdentityChain implements CredentialSource, IdentitySource {
     this.#sources = sources;
   }
 
-  find(accessKeyId: string, sessionToken?: string): ReturnType<CredentialSource['find']> {
-    return firstOf<Credential>(this.#sources, (source) => source.find(accessKeyId, sessionToken));
+  find(accessKeyId: string, sessionToken?: string, heldMs?: number): ReturnType<CredentialSource['find']> {
+    return firstOf<Credential>(this.#sources, (source) => source.find(accessKeyId, sessionToken, heldMs));
   }
 
-  identityOf(accountId: string, principalArn: string | undefined): ReturnType<IdentitySource['identityOf']> {
-    return firstOf<ResolvedIdentity>(this.#sources, (source) => source.identityOf(accountId, principalArn));
+  identityOf(
+    accountId: string,
+    principalArn: string | undefined,
+    heldMs?: number,
+  ): ReturnType<IdentitySource['identityOf']> {
+    return firstOf<ResolvedIdentity>(this.#sources, (source) =>
+      source.identityOf(accountId, principalArn, heldMs),
+    );
   }
 }
 

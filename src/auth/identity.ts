@@ -52,6 +52,7 @@ export interface IdentitySource {
   identityOf(
     accountId: string,
     principalArn: string | undefined,
+    heldMs?: number,
   ): ResolvedIdentity | undefined | Promise<ResolvedIdentity | undefined>;
 }
 

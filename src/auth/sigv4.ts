@@ -103,25 +103,26 @@ export class SignatureVerifier {
   /**
    * Identifies the sender of a request. Throws the S3 error for the reply if the signature is invalid.
    * `query` has decoded names and values; `otherRegion` is accepted as well as the configured region.
+   * `heldMs` is that of `RequestOrigin`.
    */
   authenticate(
     request: ReceivedRequest,
     query: ReadonlyMap<string, string>,
-    otherRegion?: string,
+    { otherRegion, heldMs = 0 }: { readonly otherRegion?: string | undefined; readonly heldMs?: number } = {},
   ): MaybePromise<Authentication> {
     requireOneMechanism(request.headers, query);
     const old = versionTwoClaimOf(request, query, this.#versionTwoUse);
-    if (old !== undefined) return this.#authenticateVersionTwo(request, old);
+    if (old !== undefined) return this.#authenticateVersionTwo(request, old, heldMs);
     const { region, anyRegion: any } = this.#options;
     const claim = claimOf(request.headers, query, { region, other: otherRegion, any });
     if (claim === undefined) {
       return { kind: 'anonymous', payload: request.headers.get('x-amz-content-sha256') ?? UNSIGNED_PAYLOAD };
     }
-    this.#checkTime(claim);
+    this.#checkTime(claim, heldMs);
     requireSameDate(claim);
     const payload = payloadOf(request, query, claim);
     const unsignedHeaders = checkCoverage(request, claim);
-    return whenResolved(this.#ownerOf(claim), (credential): Authentication => {
+    return whenResolved(this.#ownerOf(claim, heldMs), (credential): Authentication => {
       const signingKey = this.#keyOf(credential, claim);
       checkSignature(request, claim, payload ?? EMPTY_PAYLOAD, signingKey);
       const { scope, timestamp, signature } = claim;
@@ -144,15 +145,15 @@ export class SignatureVerifier {
   async authenticateQuery(
     request: ReceivedRequest,
     query: ReadonlyMap<string, string>,
-    { service, payload }: { readonly service: string; readonly payload: string },
+    { service, payload, heldMs = 0 }: Readonly<{ service: string; payload: string; heldMs?: number }>,
   ): Promise<Authentication> {
     requireOneMechanism(request.headers, query);
     const claim = claimOf(request.headers, query, { region: this.#options.region, globalService: service });
     if (claim === undefined) return { kind: 'anonymous', payload };
-    this.#checkTime(claim);
+    this.#checkTime(claim, heldMs);
     requireSameDate(claim);
     checkCoverage(request, claim);
-    const credential = await this.#ownerOf(claim);
+    const credential = await this.#ownerOf(claim, heldMs);
     // Not cached: the client chooses the region, and could displace the keys of S3 clients.
     const signingKey = deriveSigningKey(credential.secretAccessKey, claim.date, claim.region, service);
     checkSignature(request, claim, payload, signingKey);
@@ -164,14 +165,14 @@ export class SignatureVerifier {
    * Identifies the signer of a browser upload's policy. `fields` have lower-case names. Throws the S3 error
    * for the reply if the signature is invalid.
    */
-  async authenticateForm(fields: ReadonlyMap<string, string>): Promise<Credential> {
+  async authenticateForm(fields: ReadonlyMap<string, string>, heldMs = 0): Promise<Credential> {
     const policy = fields.get('policy') ?? '';
     const legacy = legacyFormClaim(fields);
     if (legacy !== undefined && this.#versionTwoUse === 'none') throw versionTwoRefused();
-    if (legacy !== undefined) return this.#authenticateLegacyForm(legacy, policy);
+    if (legacy !== undefined) return this.#authenticateLegacyForm(legacy, policy, heldMs);
     const claim = formClaim(fields, { region: this.#options.region, any: this.#options.anyRegion });
-    this.#checkTime(claim);
-    const credential = await this.#ownerOf(claim);
+    this.#checkTime(claim, heldMs);
+    const credential = await this.#ownerOf(claim, heldMs);
     if (isHmacOf(this.#keyOf(credential, claim), policy, claim.signature)) return credential;
     const shown = shownPolicy(policy, claim);
     throw signatureMismatch(claim, shown, { StringToSignBytes: bytesText(shown) });
@@ -181,13 +182,17 @@ export class SignatureVerifier {
     return this.#options.signatureV2 ?? 'none';
   }
 
-  async #authenticateVersionTwo(request: ReceivedRequest, claim: VersionTwoClaim): Promise<Authentication> {
-    const signedAtMs = versionTwoTimeMs(claim, this.#options.clock.nowMs());
+  async #authenticateVersionTwo(
+    request: ReceivedRequest,
+    claim: VersionTwoClaim,
+    heldMs: number,
+  ): Promise<Authentication> {
+    const signedAtMs = versionTwoTimeMs(claim, this.#options.clock.nowMs() - heldMs);
     const payload = request.headers.get('x-amz-content-sha256') ?? UNSIGNED_PAYLOAD;
     requirePayloadName(payload);
     if (payload.startsWith('STREAMING-AWS4-'))
       throw invalidRequest('Signed chunks need a request that is signed with AWS4-HMAC-SHA256.');
-    const credential = await this.#ownerOf(claim);
+    const credential = await this.#ownerOf(claim, heldMs);
     checkVersionTwo(request, claim, credential.secretAccessKey);
     return {
       kind: 'signed',
@@ -199,8 +204,8 @@ export class SignatureVerifier {
     };
   }
 
-  async #authenticateLegacyForm(claim: LegacyFormClaim, policy: string): Promise<Credential> {
-    const credential = await this.#ownerOf(claim);
+  async #authenticateLegacyForm(claim: LegacyFormClaim, policy: string, heldMs: number): Promise<Credential> {
+    const credential = await this.#ownerOf(claim, heldMs);
     if (macsVersionTwo(credential.secretAccessKey, Buffer.from(policy), claim.signature)) return credential;
     throw signatureMismatch(claim, shownPolicy(policy, claim));
   }
@@ -210,8 +215,11 @@ export class SignatureVerifier {
     return keys.keyFor(accessKeyId, secretAccessKey, date, region);
   }
 
-  #ownerOf(claim: Pick<SignatureClaim, 'accessKeyId' | 'sessionToken'>): MaybePromise<Credential> {
-    const found = this.#options.credentials.find(claim.accessKeyId, claim.sessionToken);
+  #ownerOf(
+    claim: Pick<SignatureClaim, 'accessKeyId' | 'sessionToken'>,
+    heldMs: number,
+  ): MaybePromise<Credential> {
+    const found = this.#options.credentials.find(claim.accessKeyId, claim.sessionToken, heldMs);
     return whenResolved(found, (credential) => credential ?? this.#refuseUnknown(claim));
   }
 
@@ -223,8 +231,8 @@ export class SignatureVerifier {
     throw new S3Error('InvalidAccessKeyId', undefined, { fields: { AWSAccessKeyId: accessKeyId } });
   }
 
-  #checkTime(claim: SignatureClaim): void {
-    const nowMs = this.#options.clock.nowMs();
+  #checkTime(claim: SignatureClaim, heldMs: number): void {
+    const nowMs = this.#options.clock.nowMs() - heldMs;
     if (claim.expiresInS !== undefined) checkExpiry(claim, claim.expiresInS, nowMs);
     else checkSkew(claim.timestamp, claim.signedAtMs, nowMs);
   }

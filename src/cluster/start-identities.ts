@@ -83,7 +83,7 @@ export async function startIdentities(
         ? new RemoteAccessKeys(bus.control, reader, clock)
         : recordsOfView(accessKeys, isViewBehind),
     configured,
-    roleIdentity: (key, role) => sessions?.identityOfRoleKey(key, role),
+    roleIdentity: (key, role, heldMs) => sessions?.identityOfRoleKey(key, role, heldMs),
     cipher: accessKeyCipher(clusterKey),
     nowMs,
     logger,
@@ -110,11 +110,11 @@ export async function startIdentities(
       logger,
     });
   return {
-    credentials: { find: (id, token) => tokens.find(id, token) ?? chain.find(id, token) },
+    credentials: { find: (...key) => tokens.find(...key) ?? chain.find(...key) },
     ...(sessions && { sessions }),
     sessionKey,
     ownKeys,
-    ownCredentials: { find: (id, token) => tokens.find(id, token) ?? ownKeys.find(id, token) },
+    ownCredentials: { find: (...key) => tokens.find(...key) ?? ownKeys.find(...key) },
     identities: chain,
     iam: spinifex?.identities,
     accounts: accessKeys === undefined ? configured : withMadeKeys(configured, accessKeys),

@@ -90,8 +90,8 @@ const CLUSTER_KEY = Buffer.alloc(32, 7);
 
 function memoryKeys(keys) {
   const cipher = accessKeyCipher(CLUSTER_KEY);
-  const records = keys.map(({ accessKeyId: id, secretAccessKey, policy }) => {
-    return { id, account: ACCOUNT, policy, secret: cipher.encrypt(id, secretAccessKey, systemRandom) };
+  const records = keys.map(({ accessKeyId: id, secretAccessKey, ...more }) => {
+    return { id, account: ACCOUNT, ...more, secret: cipher.encrypt(id, secretAccessKey, systemRandom) };
   });
   const get = (id) => records.find((record) => record.id === id);
   return { get, current: async (id) => get(id), hasAccount: () => false };
@@ -130,7 +130,7 @@ export async function startStsBench(limitedKeys = []) {
   );
   const guests = new ConfiguredCredentials([{ ...GUEST, accountId: ACCOUNT }]);
   const credentials = {
-    find: (id, token) => guests.find(id, token) ?? identities.credentials.find(id, token),
+    find: (id, token, heldMs) => guests.find(id, token) ?? identities.credentials.find(id, token, heldMs),
   };
   const hooks = { onBarrier: () => {}, missingSupport: undefined, isFinalized: true, claims: {} };
   const audit = new SessionAudit({ clock: systemClock, logger, metrics });
@@ -149,9 +149,11 @@ export async function startStsBench(limitedKeys = []) {
     callers: new BusCallers({ trust: 'header', originSigner, verifier }),
   });
   const client = await fixture.client({ node: nodeId(1), originSigner });
-  const addGateway = async (options) => {
+  const addGateway = async (options, gate?) => {
     const common = { client, credentials, region: REGION, logger, plainCustomerKeys: true };
-    gateways.push(await startGateway({ ...common, onAccess: (record) => accesses.push(record), ...options }));
+    gateways.push(
+      await startGateway({ ...common, onAccess: (record) => accesses.push(record), ...options }, {}, gate),
+    );
     return gateways.at(-1);
   };
   const gateway = await addGateway({});

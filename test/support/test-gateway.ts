@@ -4,6 +4,7 @@ import { connect, type Socket } from 'node:net';
 import { ConfiguredCredentials } from '../../src/auth/credentials.ts';
 import { createGateway, type GatewayOptions } from '../../src/s3/gateway/gateway.ts';
 import type { Listener, ListenOptions } from '../../src/s3/gateway/listener.ts';
+import type { RequestGate } from '../../src/s3/gateway/request-gate.ts';
 import { systemClock } from '../../src/base/platform/clock.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { noMetrics } from '../../src/base/platform/metrics.ts';
@@ -22,23 +23,27 @@ export interface TestGateway {
 export async function startGateway(
   options: Partial<GatewayOptions> = {},
   listen: Partial<ListenOptions> = {},
+  gate?: RequestGate,
 ): Promise<TestGateway> {
   const store = new FakeStore(REGION);
-  const gateway = createGateway({
-    client: store,
-    credentials: new ConfiguredCredentials([
-      { accessKeyId: ACCESS_KEY, secretAccessKey: SECRET_KEY, accountId: ACCOUNT, displayName: 'tests' },
-    ]),
-    region: REGION,
-    domains: ['s3.test.example'],
-    clock: systemClock,
-    random: systemRandom,
-    logger: silentLogger,
-    metrics: noMetrics,
-    exposeMetrics: false,
-    signatureV2: 'presigned',
-    ...options,
-  });
+  const gateway = createGateway(
+    {
+      client: store,
+      credentials: new ConfiguredCredentials([
+        { accessKeyId: ACCESS_KEY, secretAccessKey: SECRET_KEY, accountId: ACCOUNT, displayName: 'tests' },
+      ]),
+      region: REGION,
+      domains: ['s3.test.example'],
+      clock: systemClock,
+      random: systemRandom,
+      logger: silentLogger,
+      metrics: noMetrics,
+      exposeMetrics: false,
+      signatureV2: 'presigned',
+      ...options,
+    },
+    gate,
+  );
   const listener = await gateway.listen({ host: '127.0.0.1', port: 0, ...listen });
   return {
     store,

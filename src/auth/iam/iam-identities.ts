@@ -86,8 +86,8 @@ export class IamIdentities implements CredentialSource, IdentitySource {
     return Promise.all(Object.values(this.#sources).map((source) => source.inspect()));
   }
 
-  async find(accessKeyId: string, sessionToken?: string): Promise<Credential | undefined> {
-    if (SESSION_KEY.test(accessKeyId)) return this.#ofSession(accessKeyId, sessionToken);
+  async find(accessKeyId: string, sessionToken?: string, heldMs = 0): Promise<Credential | undefined> {
+    if (SESSION_KEY.test(accessKeyId)) return this.#ofSession(accessKeyId, sessionToken, heldMs);
     if (sessionToken !== undefined || !USER_KEY.test(accessKeyId)) return undefined;
     return this.#ofAccessKey(accessKeyId);
   }
@@ -119,11 +119,15 @@ export class IamIdentities implements CredentialSource, IdentitySource {
     return user && credentialOf(key, user.arn);
   }
 
-  async #ofSession(accessKeyId: string, token: string | undefined): Promise<Credential | undefined> {
+  async #ofSession(
+    accessKeyId: string,
+    token: string | undefined,
+    heldMs: number,
+  ): Promise<Credential | undefined> {
     const session = await this.#sources.sessions.read(accessKeyId);
     if (session?.accessKeyId !== accessKeyId || token === undefined) return undefined;
     if (!this.#options.secrets.marks(token, session.tokenMark)) throw new S3Error('InvalidToken');
-    if (session.expiresMs <= this.#options.clock.nowMs()) throw new S3Error('ExpiredToken');
+    if (session.expiresMs <= this.#options.clock.nowMs() - heldMs) throw new S3Error('ExpiredToken');
     const { accountId, of } = session;
     const arn = await (of.kind === 'role'
       ? this.#assumedRoleOf(accountId, of)

@@ -67,18 +67,18 @@ export class SessionTokens implements CredentialSource {
   }
 
   /** Throws `InvalidToken` or `ExpiredToken`. It does not know of revocations. */
-  openSession(token: string): OpenedSession {
+  openSession(token: string, heldMs = 0): OpenedSession {
     const session = this.#opened.get(token) ?? this.#open(token);
     const nowMs = this.#clock.nowMs();
-    if (session.claims.expiresMs <= nowMs) throw new S3Error('ExpiredToken');
+    if (session.claims.expiresMs <= nowMs - heldMs) throw new S3Error('ExpiredToken');
     if (session.claims.issuedMs > nowMs + CLOCK_DIFFERENCE_MAX_MS)
       throw new S3Error('InvalidToken', 'The token is not valid yet. Synchronize the clocks of the nodes.');
     return session;
   }
 
-  find(accessKeyId: string, sessionToken?: string): Credential | undefined {
+  find(accessKeyId: string, sessionToken?: string, heldMs = 0): Credential | undefined {
     if (sessionToken === undefined || !accessKeyId.startsWith(SESSION_ID_PREFIX)) return undefined;
-    const { credential } = this.openSession(sessionToken);
+    const { credential } = this.openSession(sessionToken, heldMs);
     if (credential.accessKeyId !== accessKeyId) throw new S3Error('InvalidToken');
     return credential;
   }

@@ -145,26 +145,26 @@ export class Sessions {
   }
 
   /** Throws `InvalidToken`, `ExpiredToken`, or `AccessDenied` if the session has ended before its time. */
-  identityOf(token: string): MaybePromise<Identity> {
+  identityOf(token: string, heldMs = 0): MaybePromise<Identity> {
     const { tokens, tables } = this.#options;
-    const session = tokens.openSession(token);
-    const viewed = this.#resolve(session);
+    const session = tokens.openSession(token, heldMs);
+    const viewed = this.#resolve(session, heldMs);
     if (typeof viewed !== 'string') return viewed;
     return tables.roles.catchUp().then(() => {
-      const current = this.#resolve(session);
+      const current = this.#resolve(session, heldMs);
       if (typeof current === 'string') throw sessionEnded(current);
       return current;
     });
   }
 
   /** The identity of an access key that a session of the role created; undefined if the key has ended. */
-  identityOfRoleKey(key: AccessKeyRecord, role: AssumedRole): MaybePromise<Identity | undefined> {
+  identityOfRoleKey(key: AccessKeyRecord, role: AssumedRole, heldMs = 0): MaybePromise<Identity | undefined> {
     const { tables, spinifex, clock } = this.#options;
     const { account } = key;
     const record = assumedRecord(tables, account, role);
     if (typeof record === 'string') return undefined;
     const expiresMs = roleKeyExpiryMs(key, record, tables.members.finalizedMs);
-    if (expiresMs <= clock.nowMs()) return undefined;
+    if (expiresMs <= clock.nowMs() - heldMs) return undefined;
     const cached = this.#cached(key, record);
     const isCurrent = cached !== undefined && (cached.keyExpiresMs ?? Infinity) === expiresMs;
     const identity = isCurrent ? cached : this.#deriveRoleKey(key, role, record, expiresMs);
@@ -227,7 +227,7 @@ export class Sessions {
   }
 
   /** A string is the reason for which the session has ended, according to the view. */
-  #resolve(session: OpenedSession): MaybePromise<Identity> | string {
+  #resolve(session: OpenedSession, heldMs: number): MaybePromise<Identity> | string {
     const { tables } = this.#options;
     const { revokedSessions } = tables;
     const { id, account, epoch, hour, role, holder } = session.claims;
@@ -235,7 +235,7 @@ export class Sessions {
     if (revokedSessions.epoch() !== epoch) return 'the metadata was restored after it was issued';
     if (hour !== undefined && revokedSessions.hasForgotten(hour))
       return 'it is older than any session can be';
-    if (role === undefined) return this.#ofKey(session);
+    if (role === undefined) return this.#ofKey(session, heldMs);
     const revocation = this.#revocationOf(holder?.id ?? holderOfRole(role));
     if (revocation !== undefined && revocation !== holder?.revocation)
       return 'its subject or key was revoked';
@@ -259,14 +259,14 @@ export class Sessions {
     });
   }
 
-  #ofKey(session: OpenedSession): MaybePromise<Identity> {
+  #ofKey(session: OpenedSession, heldMs: number): MaybePromise<Identity> {
     const { keys } = this.#options;
     const { account, key } = session.claims;
     // The identity is that of the key's user, so it stays the same when only the secret changes.
-    return whenResolved(key && keys.find(key.id), (found) => {
+    return whenResolved(key && keys.find(key.id, undefined, heldMs), (found) => {
       const digest = found && getOrCreate(this.#secretDigests, found, () => secretDigestOf(found));
       if (key === undefined || digest !== key.secretDigest) throw sessionEnded(KEY_ENDED);
-      return whenResolved(keys.identityOf(account, session.credential.principalArn), (ofKey) => {
+      return whenResolved(keys.identityOf(account, session.credential.principalArn, heldMs), (ofKey) => {
         if (typeof ofKey !== 'object') throw sessionEnded(KEY_ENDED);
         return this.#cached(session, ofKey) ?? this.#deriveFromKey(session, ofKey);
       });

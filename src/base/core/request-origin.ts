@@ -21,6 +21,11 @@ export interface RequestOrigin {
   /** It is a DeleteObject with `x-minio-force-delete`. */
   readonly forcesDeletion?: true;
   readonly signatureAgeMs?: number;
+  /**
+   * The gateway held it for this long. Expiries and conditions on the time are judged that much earlier, but
+   * a revocation applies at once.
+   */
+  readonly heldMs?: number;
   readonly contentSha256?: string;
   /** It came to the website listener. */
   readonly website?: true;

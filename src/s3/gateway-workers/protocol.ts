@@ -151,7 +151,11 @@ export interface MainMethods {
   abort(signalId: number): void;
   readDownload(id: number): Promise<DownloadPortion>;
   releaseDownload(id: number): void;
-  findKey(key: { id: string; sessionToken: string | undefined }): Promise<Credential | undefined>;
+  findKey(key: {
+    id: string;
+    sessionToken: string | undefined;
+    heldMs: number;
+  }): Promise<Credential | undefined>;
   mayOperate(call: { context: RequestContext; operation: string }): Promise<boolean>;
   admitAnonymous(call: { operation: OperationName; bucket: string }): Promise<void>;
   join(call: JoinCall): Promise<JoinAnswer | undefined>;

@@ -164,10 +164,10 @@ export class WorkerGateway implements WorkerMethods {
       ...(hasConsole && { console: new ConsolePages({ directory, region, publicEndpoint, ca, random }) }),
       client,
       credentials: {
-        find: (id, sessionToken) =>
+        find: (id, sessionToken, heldMs = 0) =>
           configured.find(id, sessionToken) ??
           validSession(sessions, id, sessionToken) ??
-          main.ask('findKey', { id, sessionToken }),
+          main.ask('findKey', { id, sessionToken, heldMs }),
       },
       metrics: this.#metrics,
       traffic: this.#traffic,

@@ -46,7 +46,8 @@ export class WorkerThread {
       abort: (id) => calls.abort(id),
       readDownload: (id) => calls.downloads.read(id),
       releaseDownload: (id) => calls.downloads.release(id),
-      findKey: async ({ id, sessionToken }) => components().credentials.find(id, sessionToken),
+      findKey: async ({ id, sessionToken, heldMs }) =>
+        components().credentials.find(id, sessionToken, heldMs),
       mayOperate: async ({ context, operation }) =>
         (await components().mayOperate?.(context, operation)) === true,
       admitAnonymous: async ({ operation, bucket }) => components().admitAnonymous?.(operation, bucket),

@@ -48,7 +48,7 @@ import { readQueryCall } from './query/query-call.ts';
 import { queryErrorReply } from './query/replies.ts';
 import { readControlCall } from './query/s3-control.ts';
 import { withoutDraining } from './request-document.ts';
-import { RequestGate } from './request-gate.ts';
+import { heldMsOf, RequestGate } from './request-gate.ts';
 import { readableHeaders, requireHeaderSize, signedHeaders } from './request-headers.ts';
 import { parseTarget, type RequestTarget } from './request-target.ts';
 import { routeOf, UNSUPPORTED } from './routes.ts';
@@ -399,11 +399,10 @@ export class RequestHandler {
     };
     const otherRegion = target.level === 'service' ? GLOBAL_REGION : undefined;
     const isLenient = this.#options.minioDialect === true && !isAdminCall(target.raw, target.hostBucket);
-    return this.#verifier.authenticate(
-      isLenient ? readAsMinio(received, target) : received,
-      target.query,
+    return this.#verifier.authenticate(isLenient ? readAsMinio(received, target) : received, target.query, {
       otherRegion,
-    );
+      heldMs: heldMsOf(request),
+    });
   }
 
   async #answerError(exchange: HttpExchange, entry: InFlight, error: unknown): Promise<void> {

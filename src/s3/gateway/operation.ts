@@ -12,6 +12,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { RequestTarget } from './request-target.ts';
 import type { AnnouncedChecksum, Headers } from './checksum-headers.ts';
+import { heldMsOf } from './request-gate.ts';
 import { readText, readXmlBody } from './request-document.ts';
 import type { InFlight, StoreCall } from './running-requests.ts';
 import type { CallOptions, CallReply } from '../../net/client/call.ts';
@@ -187,6 +188,11 @@ export class GatewayRequest {
     return this.#parts.clock.nowMs();
   }
 
+  /** The time for which the node has held this request. */
+  get heldMs(): number {
+    return heldMsOf(this.#parts.http);
+  }
+
   /** This request, with a flag in the origin that the store receives. */
   markedAs(flag: 'isForm' | 'listsResourceTags' | 'forcesDeletion'): GatewayRequest {
     const { context: before } = this.#parts;
@@ -196,7 +202,7 @@ export class GatewayRequest {
 
   /** Returns this request with the signer of its form as the caller. */
   async signedByForm(fields: ReadonlyMap<string, string>): Promise<GatewayRequest> {
-    const caller = callerFieldsOf(await this.#parts.verifier.authenticateForm(fields));
+    const caller = callerFieldsOf(await this.#parts.verifier.authenticateForm(fields, this.heldMs));
     // The request itself may be signed too, and its session is not that of the form.
     const { sessionToken: _ofRequest, ...before } = this.#parts.context;
     const version = isLegacyForm(fields) ? { signatureVersion: 'AWS' as const } : {};

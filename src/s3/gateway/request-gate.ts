@@ -6,6 +6,7 @@
 //   2. A held request whose client has gone is dropped. The client may have repeated it elsewhere.
 //   3. No request is held for longer than HOLD_MAX_MS. After that, requests get 503 until the release.
 //   4. A request that another node can serve instead is not held.
+//   5. The time here does not count towards the expiry of a signature, a session or a key (`heldMsOf`).
 
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -22,8 +23,16 @@ const REFUSAL =
 interface HeldRequest {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
+  readonly sinceMs: number;
   readonly serve: () => Promise<void>;
   readonly resolve: (served: Promise<void> | undefined) => void;
+}
+
+const heldTimes = new WeakMap<IncomingMessage, number>();
+
+/** How long a request has waited at a gate. It is a duration, because a start may correct the clock. */
+export function heldMsOf(request: IncomingMessage): number {
+  return heldTimes.get(request) ?? 0;
 }
 
 /** The gates of other threads, which hold and drain together with this one. */
@@ -79,7 +88,8 @@ export class RequestGate {
       return Promise.resolve();
     }
     if (request.method !== 'GET' && request.method !== 'HEAD') cancelAtEndOfInput(request, response);
-    return new Promise((resolve) => this.#held.push({ request, response, serve, resolve }));
+    const sinceMs = this.#clock.monotonicMs();
+    return new Promise((resolve) => this.#held.push({ request, response, sinceMs, serve, resolve }));
   }
 
   /** Holds new requests until every returned function has been called. */
@@ -144,8 +154,10 @@ export class RequestGate {
     this.#expiry?.cancel();
     this.#expiry = undefined;
     this.#hasExpired = false;
-    for (const { request, serve, resolve } of this.#held.splice(0))
+    for (const { request, sinceMs, serve, resolve } of this.#held.splice(0)) {
+      heldTimes.set(request, Math.ceil(this.#clock.monotonicMs() - sinceMs));
       resolve(request.socket.destroyed ? undefined : this.#run(request, serve));
+    }
   }
 }
 

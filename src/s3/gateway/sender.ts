@@ -13,6 +13,7 @@ import { parseIpRange, plainAddress, type IpRange } from '../../base/core/ip-ran
 import type { RequestOrigin, VpcEndpoint } from '../../base/core/request-origin.ts';
 import { getOrCreate } from '../../base/core/maps.ts';
 import { receivedText } from './header-text.ts';
+import { heldMsOf } from './request-gate.ts';
 
 export interface Sender {
   /** Absent if it is unknown, because no trusted proxy reports it. */
@@ -144,25 +145,26 @@ function addressOf(text: string): string | undefined {
  * gateway.
  */
 export function requestOriginOf(
-  { headers }: IncomingMessage,
+  request: IncomingMessage,
   { address, secure, tlsVersion, endpoint }: Sender,
   authentication: Authentication,
   nowMs: number,
 ): RequestOrigin {
-  const userAgent = headers['user-agent'];
-  const { referer } = headers;
+  const { 'user-agent': userAgent, referer } = request.headers;
+  const heldMs = heldMsOf(request);
   return {
     secure,
     contentSha256: authentication.payload,
     ...(address === undefined ? {} : { sourceIp: address }),
     ...(tlsVersion === undefined ? {} : { tlsVersion }),
     ...(endpoint === undefined ? {} : { endpoint }),
+    ...(heldMs === 0 ? {} : { heldMs }),
     ...(userAgent === undefined ? {} : { userAgent: receivedText(userAgent) }),
     ...(referer === undefined ? {} : { referer: receivedText(referer) }),
     ...(authentication.kind === 'signed'
       ? {
           authType: authentication.presigned ? 'REST-QUERY-STRING' : 'REST-HEADER',
-          signatureAgeMs: nowMs - authentication.signedAtMs,
+          signatureAgeMs: nowMs - heldMs - authentication.signedAtMs,
           ...(authentication.version === 2 ? { signatureVersion: 'AWS' as const } : {}),
         }
       : {}),

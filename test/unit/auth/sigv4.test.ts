@@ -92,7 +92,9 @@ describe('a signature in headers', () => {
 
   test('another region may be allowed by the caller', async () => {
     const request = received({ ...GET, region: 'us-east-1' });
-    expect((await verifier.authenticate(request, new Map(), 'us-east-1')).kind).toBe('signed');
+    expect((await verifier.authenticate(request, new Map(), { otherRegion: 'us-east-1' })).kind).toBe(
+      'signed',
+    );
   });
 
   test('does not cover an x-amz header that was added', async () => {

@@ -98,7 +98,7 @@ async function authorized(
   }
   const signed = await request.signedByForm(fields);
   const policy = parsePostPolicy(encoded, request.minioDialect);
-  checkPostPolicy(policy, fields, request.nowMs);
+  checkPostPolicy(policy, fields, request.nowMs - request.heldMs);
   return { signed, policy };
 }
 

@@ -17,6 +17,7 @@ import { collect } from '../../../base/core/body.ts';
 import type { HttpExchange } from '../http-exchange.ts';
 import { refuseMinioSts } from '../minio/refusals.ts';
 import type { Operation } from '../operation.ts';
+import { heldMsOf } from '../request-gate.ts';
 import { signedHeaders } from '../request-headers.ts';
 import { parseTarget, type RequestTarget } from '../request-target.ts';
 import { UNSUPPORTED } from '../routes.ts';
@@ -125,6 +126,7 @@ async function authenticate(
   const authentication = await verifier.authenticateQuery(received, target.query, {
     service: service.name,
     payload,
+    heldMs: heldMsOf(request),
   });
   if (authentication.kind === 'anonymous') throw new S3Error('MissingAuthenticationToken');
   return authentication;

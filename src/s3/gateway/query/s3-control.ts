@@ -12,6 +12,7 @@ import { present } from '../../../base/core/assert.ts';
 import { readMembers, readXml } from '../document-codec.ts';
 import type { HttpExchange } from '../http-exchange.ts';
 import type { GatewayReply, GatewayRequest, Operation } from '../operation.ts';
+import { heldMsOf } from '../request-gate.ts';
 import { signedHeaders } from '../request-headers.ts';
 import { parseTarget } from '../request-target.ts';
 import { UNSUPPORTED } from '../routes.ts';
@@ -42,7 +43,7 @@ export async function readControlCall(
   const operation = resource.startsWith(TAGS_PREFIX) ? TAG_CALLS.get(method) : undefined;
   entry.operation = operation?.name ?? UNSUPPORTED;
   const received = { method, target: raw, headers: signedHeaders(request.rawHeaders) };
-  const authentication = await verifier.authenticate(received, query);
+  const authentication = await verifier.authenticate(received, query, { heldMs: heldMsOf(request) });
   if (authentication.kind === 'anonymous') throw new S3Error('AccessDenied');
   entry.account = authentication.credential.accountId;
   entry.principal = authentication.credential.principalArn;

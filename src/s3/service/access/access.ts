@@ -571,7 +571,7 @@ export function identityOf(
   const { principalArn, sessionToken } = context;
   if (sessionToken !== undefined) {
     if (parts.sessions === undefined) throw new S3Error('InvalidToken');
-    return parts.sessions.identityOf(sessionToken);
+    return parts.sessions.identityOf(sessionToken, context.origin?.heldMs);
   }
   if (accountId === undefined) {
     if (principalArn !== undefined) throw new S3Error('AccessDenied');
@@ -581,7 +581,7 @@ export function identityOf(
     throw new S3Error('AccessDenied');
   if (context.origin?.logSource !== undefined)
     return { caller: { accountId, arns: [], actsAsAccount: false, service: LOGGING_SERVICE } };
-  const found = parts.identities.identityOf(accountId, principalArn);
+  const found = parts.identities.identityOf(accountId, principalArn, context.origin?.heldMs);
   if (found instanceof Promise) return found.then((identity) => resolved(identity, accountId, principalArn));
   return resolved(found, accountId, principalArn);
 }

@@ -101,8 +101,8 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['aws:securetransport', ({ context }) => flag(context.origin?.secure)],
   ['aws:useragent', ({ context }) => context.origin?.userAgent],
   ['aws:referer', ({ context }) => context.origin?.referer],
-  ['aws:currenttime', ({ nowMs }) => new Date(nowMs).toISOString()],
-  ['aws:epochtime', ({ nowMs }) => String(Math.floor(nowMs / 1000))],
+  ['aws:currenttime', (sources) => new Date(arrivalMsOf(sources)).toISOString()],
+  ['aws:epochtime', (sources) => String(Math.floor(arrivalMsOf(sources) / 1000))],
   ['aws:principalarn', unlessService(({ identity }) => principalArnOf(identity))],
   ['aws:principalaccount', unlessService(({ identity }) => identity?.caller.accountId)],
   ['aws:principaltype', unlessService(({ identity }) => principalTypeOf(identity))],
@@ -298,6 +298,10 @@ function lockOf(request: ValueSources['request']) {
 
 function daysOf({ Days = 0, Years = 0 }: { readonly Days?: number; readonly Years?: number }): number {
   return Days + Years * YEAR_DAYS;
+}
+
+function arrivalMsOf({ context, nowMs }: ValueSources): number {
+  return nowMs - (context.origin?.heldMs ?? 0);
 }
 
 function remainingRetentionDays({ request, nowMs }: ValueSources): string | undefined {

@@ -59,7 +59,10 @@ function idempotent(
     if (idempotencyKey === undefined || store === undefined) return handler(call);
     requireUsable(call.context, idempotencyKey);
     // This also refuses a session that has ended.
-    const identity = sessionToken === undefined ? undefined : await sessions.identityOf(sessionToken);
+    const identity =
+      sessionToken === undefined
+        ? undefined
+        : await sessions.identityOf(sessionToken, call.context.origin?.heldMs);
     const standing = await store
       .enter(scopeOf(call, idempotencyKey, identity?.session), fingerprintOfCall(call))
       .catch((error: unknown) => {
