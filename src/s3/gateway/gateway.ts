@@ -24,6 +24,7 @@ import type { PressureGauge } from '../../base/platform/pressure.ts';
 import type { Random } from '../../base/platform/random.ts';
 import type { SpanAttributes, Tracer } from '../../base/platform/tracer.ts';
 import { crossOriginHeadersOf, serviceCrossOriginHeaders, STS_CROSS_ORIGIN } from './cross-origin.ts';
+import { scheduleEarlyStatus } from './early-status.ts';
 import { openGatedListener } from './gated-listener.ts';
 import { accessRecordOf, type AccessRecord } from './access-record.ts';
 import { CLIENT_CLOSED_STATUS } from '../../base/core/request-origin.ts';
@@ -324,12 +325,14 @@ export class RequestHandler {
         entry,
       });
       let reply: GatewayReply;
+      const earlyStatus = scheduleEarlyStatus(exchange, operation.name);
       try {
         reply = await operation.handle(gatewayRequest);
       } catch (error) {
         const isAnonymous = gatewayRequest.isAnonymous && operation.signedInBody !== true;
         throw isAnonymous ? deniedIfMalformed(error) : error;
       } finally {
+        earlyStatus?.cancel();
         if (body.started) {
           this.#metrics.received(body.receivedBytes);
           await body.return();
@@ -410,15 +413,12 @@ export class RequestHandler {
     const shown = s3ErrorOf(error);
     entry.code = shown.code;
     this.#log(exchange, entry, shown, error);
-    if (response.headersSent || response.destroyed) {
+    if ((response.headersSent && exchange.lateError !== 'document') || response.destroyed) {
       // What was sent so far must not look like a whole reply.
       response.destroy();
       return;
     }
-    // A client that signed for another region finds the right one here; a missing bucket has none.
-    if (shown.code === 'NoSuchBucket') response.removeHeader(REGION_HEADER);
-    else if (shown.fields['Region'] !== undefined && entry.bucket !== '')
-      response.setHeader(REGION_HEADER, shown.fields['Region']);
+    if (!response.headersSent) nameRegion(response, shown, entry);
     try {
       const sent = withoutDraining(withResource(shown, entry), request, entry.operation);
       await sendRefusal(exchange, sent);
@@ -549,6 +549,13 @@ function traceOf(request: IncomingMessage): Pick<RequestContext, 'traceparent' |
     ...(typeof traceparent === 'string' ? { traceparent } : {}),
     ...(typeof tracestate === 'string' ? { tracestate } : {}),
   };
+}
+
+/** A client that signed for another region finds the right one in a header; a missing bucket has none. */
+function nameRegion(response: ServerResponse, { code, fields }: S3Error, { bucket }: InFlight): void {
+  if (code === 'NoSuchBucket') response.removeHeader(REGION_HEADER);
+  else if (fields['Region'] !== undefined && bucket !== '')
+    response.setHeader(REGION_HEADER, fields['Region']);
 }
 
 function sendRefusal(exchange: HttpExchange, error: S3Error): MaybePromise<void> {

@@ -11,7 +11,7 @@ import type { GatewayReply } from './operation.ts';
 import type { HttpExchange } from './http-exchange.ts';
 import { endWith, sendBody } from './send-body.ts';
 import { endAfterDraining, unreadBodyOf } from './socket-body.ts';
-import { escapeXml, leaf } from './xml.ts';
+import { escapeXml, leaf, XML_DECLARATION } from './xml.ts';
 
 /**
  * The reason phrases in which AWS differs from Node.js. In a reply without a body, the Java SDK finds
@@ -71,11 +71,17 @@ export async function sendError(exchange: HttpExchange, error: S3Error, resource
   );
 }
 
+/** Sends status 200 and the XML declaration, which no space may precede. */
+export function beginDocument(exchange: HttpExchange, headers: OutgoingHttpHeaders): void {
+  writeHead(exchange, 200, { ...headers, 'Content-Type': 'application/xml' }, false);
+  exchange.response.write(XML_DECLARATION);
+}
+
 function errorDocument(exchange: HttpExchange, code: string, error: S3Error, resource: string): string {
   const fields = Object.entries(error.fields).map(([name, value]) => leaf(name, value));
   const message = error.message === '' ? error.code : error.message;
   return (
-    `<?xml version="1.0" encoding="UTF-8"?>\n<Error><Code>${code}</Code><Message>${escapeXml(message)}</Message>` +
+    `${XML_DECLARATION}<Error><Code>${code}</Code><Message>${escapeXml(message)}</Message>` +
     `${fields.join('')}${leaf('Resource', resource)}${leaf('RequestId', exchange.requestId)}` +
     `${leaf('HostId', exchange.hostId)}</Error>`
   );
@@ -89,6 +95,12 @@ function sendWhole(
 ): MaybePromise<void> {
   const { request, response } = exchange;
   const body = typeof xml === 'string' ? Buffer.from(xml) : xml;
+  if (exchange.lateError !== undefined) {
+    // The client has got 200, but logs and metrics show the outcome.
+    response.statusCode = status;
+    endWith(exchange, body?.subarray(XML_DECLARATION.length));
+    return undefined;
+  }
   describeBody(headers, status, body);
   const unread = unreadBodyOf(request, exchange.continued());
   const gaveUp = headers['Connection'] === 'close';

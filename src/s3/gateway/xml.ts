@@ -5,6 +5,7 @@
 
 import { malformedXml } from '../../contracts/s3-errors.ts';
 
+export const XML_DECLARATION = '<?xml version="1.0" encoding="UTF-8"?>\n';
 export const S3_NAMESPACE = 'http://s3.amazonaws.com/doc/2006-03-01/';
 
 const PREDEFINED: ReadonlyMap<string, string> = new Map([
@@ -158,5 +159,5 @@ export function document(root: string, ...content: readonly string[]): string {
 
 /** The XML declaration and the opening tag of the root. */
 export function documentStart(root: string): string {
-  return `<?xml version="1.0" encoding="UTF-8"?>\n<${root} xmlns="${S3_NAMESPACE}">`;
+  return `${XML_DECLARATION}<${root} xmlns="${S3_NAMESPACE}">`;
 }
