@@ -16,7 +16,7 @@ import type { ProcessControl } from '../base/platform/process-control.ts';
 import { restartProgram } from '../base/platform/process-flags.ts';
 import type { RecentLines } from '../base/platform/recent-lines.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
-import { SocketStore } from '../base/platform/socket-store.ts';
+import type { SocketStore } from '../base/platform/socket-store.ts';
 import { supervise } from '../base/platform/task.ts';
 import { installedRelease, releaseText, RUNNING_RELEASE } from '../base/platform/version.ts';
 import { NodeAccessError, readEnvironment } from '../cluster/enrollment/installed-node.ts';
@@ -37,6 +37,7 @@ interface RestartSources {
   /** Reads the settings from the files again. */
   readonly reload: () => NodeSettings;
   readonly log: RecentLines;
+  readonly sockets: SocketStore | undefined;
   /** For the process that replaces this one. */
   readonly environment: NodeJS.ProcessEnv;
 }
@@ -61,7 +62,7 @@ export class RestartableNodes implements ProcessControl, Omit<RunningNode, 'stop
     this.#sources = sources;
     this.#runtime = { ...runtime, processControl: this };
     this.#environmentText = environmentTextOf(settings);
-    this.#sockets = SocketStore.open(sources.environment, runtime.logger);
+    this.#sockets = sources.sockets;
     this.#endpoint = new S3Endpoint(runtime, this.#sockets);
   }
 

@@ -42,6 +42,7 @@ export interface EndpointPlan extends WorkersPlan {
 export class S3Endpoint {
   readonly gate: RequestGate;
   readonly #runtime: Runtime;
+  readonly #store: SocketStore | undefined;
   readonly #listeners: Listeners;
   /** That of stopped components still answers the health checks and the metrics. */
   #handler: RequestHandler | undefined;
@@ -63,6 +64,7 @@ export class S3Endpoint {
       (request) => (this.#ending ?? this.#notReady) !== undefined && isFromProxy(request, this.#balancers),
     );
     this.#runtime = runtime;
+    this.#store = store;
     this.#listeners = new Listeners({
       ...runtime,
       logger: runtime.logger.child({ part: 'gateway' }),
@@ -167,7 +169,7 @@ export class S3Endpoint {
   }
 
   #hold(): void {
-    this.#release ??= this.gate.hold();
+    this.#release ??= this.gate.hold(this.#store?.queuedMs);
   }
 
   async #closeWorkers(drainMs: number): Promise<void> {

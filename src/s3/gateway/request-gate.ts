@@ -92,12 +92,12 @@ export class RequestGate {
     return new Promise((resolve) => this.#held.push({ request, response, sinceMs, serve, resolve }));
   }
 
-  /** Holds new requests until every returned function has been called. */
-  hold(): () => void {
+  /** Holds new requests until every returned function has been called. Clients may have waited `queuedMs` already. */
+  hold(queuedMs = 0): () => void {
     this.#holds += 1;
     this.#endLongPolls();
     this.follower?.setHeld(true);
-    this.#expiry ??= this.#clock.after(HOLD_MAX_MS, () => this.refuse());
+    this.#expiry ??= this.#clock.after(HOLD_MAX_MS - queuedMs, () => this.refuse());
     let isReleased = false;
     return () => {
       if (isReleased) return;

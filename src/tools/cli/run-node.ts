@@ -15,6 +15,7 @@ import type { Logger } from '../../base/platform/log.ts';
 import { memoryLimitBytes } from '../../base/platform/process-usage.ts';
 import { createMetrics } from '../../base/platform/prometheus.ts';
 import { systemRandom } from '../../base/platform/random.ts';
+import { SocketStore } from '../../base/platform/socket-store.ts';
 import { supervise } from '../../base/platform/task.ts';
 import { RecentLines } from '../../base/platform/recent-lines.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
@@ -33,31 +34,49 @@ export async function runNode(resolve: () => ResolvedSettings, notices: readonly
   const asked = signalled();
   // Without a listener, a reload would end a waiting node, which has yet to read its key and certificate.
   process.on('SIGHUP', () => undefined);
-  const command = await Promise.race([whenMachineIsReady(resolve), asked]);
+  const early = earlyLogOf(resolve);
+  const sockets = SocketStore.open(process.env, systemClock, early);
+  const command = await Promise.race([whenMachineIsReady(early), asked]);
   if (typeof command !== 'string')
-    await serve({ ...command, notices: [...notices, ...command.notices] }, asked);
+    await serve({ ...command, notices: [...notices, ...command.notices] }, sockets, asked);
 }
 
-function whenMachineIsReady(resolve: () => ResolvedSettings): Promise<ResolvedSettings> {
-  const isSupervised = process.pid === 1 || isSystemdService();
+/** Warns before the node has a logger, with the level and the id that `resolve` has found by then. */
+interface EarlyLog extends Pick<Logger, 'warn'> {
+  readonly resolve: () => ResolvedSettings;
+}
+
+function earlyLogOf(resolve: () => ResolvedSettings): EarlyLog {
   let command: ResolvedSettings | undefined;
   let logger: Logger | undefined;
+  return {
+    resolve: () => (command = resolve()),
+    warn: (message, fields) => {
+      logger ??= createLogger(command?.logLevel ?? 'info', { node: command?.settings.node.id });
+      logger.warn(message, fields);
+    },
+  };
+}
+
+function whenMachineIsReady(early: EarlyLog): Promise<ResolvedSettings> {
+  const isSupervised = process.pid === 1 || isSystemdService();
   const attempt = async (): Promise<ResolvedSettings> => {
-    command = resolve();
+    const command = early.resolve();
     await requireLateResources(command.settings, { isSupervised });
     return { ...command, notices: [...command.notices, ...emptyDirectoryNotices(command.settings)] };
   };
   return waitForMachine(attempt, {
     clock: systemClock,
     isSupervised,
-    report: (fields) => {
-      logger ??= createLogger(command?.logLevel ?? 'info', { node: command?.settings.node.id });
-      logger.warn('the start has to wait for this machine', fields);
-    },
+    report: (fields) => early.warn('the start has to wait for this machine', fields),
   });
 }
 
-async function serve(command: ResolvedSettings, asked: Promise<NodeJS.Signals>): Promise<void> {
+async function serve(
+  command: ResolvedSettings,
+  sockets: SocketStore | undefined,
+  asked: Promise<NodeJS.Signals>,
+): Promise<void> {
   const { logLevel } = command;
   const natsServerEnvironment = natsEnvironment(process.env, {
     cores: availableParallelism(),
@@ -91,7 +110,8 @@ async function serve(command: ResolvedSettings, asked: Promise<NodeJS.Signals>):
   logger.info('starting', { ...RUNNING_RELEASE, pid: process.pid, config: settings.config.file });
   for (const warning of warningsAboutNode(process.versions.node, systemClock.nowMs())) logger.warn(warning);
   for (const notice of command.notices) logger.warn(notice);
-  const nodes = new RestartableNodes(settings, { reload, log, environment: process.env }, runtime);
+  if (sockets === undefined) SocketStore.warnIfInUnit(process.env, logger);
+  const nodes = new RestartableNodes(settings, { reload, log, sockets, environment: process.env }, runtime);
   const node = await Promise.race([nodes.start(), asked]);
   if (typeof node === 'string') {
     logger.info('told to end while starting', { signal: node });

@@ -1,7 +1,7 @@
 // The blocks of proxies.md run as they are printed in front of three nodes. A node that does not come up costs their
 // clients nothing, although those try each request only once.
 
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -24,7 +24,8 @@ const hasProxies = ['nginx', 'haproxy'].every((name) => spawnSync(name, ['-v'], 
 jest.setTimeout(240_000);
 
 (hasProxies ? describe : describe.skip)('behind the proxies of the guide', () => {
-  const [proxies, wires] = [[], {} as Record<string, S3Wire>];
+  const proxies: { child: ChildProcess; ended: Promise<unknown> }[] = [];
+  const wires: Record<string, S3Wire> = {};
   let directory, cluster, network, certificate;
 
   function blockOf(language, port) {

@@ -2,8 +2,9 @@
 // `make test-guests` runs the real systemd. Here the test owns the socket, and a script stands for systemd-notify.
 
 import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -12,7 +13,9 @@ import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { descriptorOf } from '../../../../src/base/platform/listening-socket.ts';
 import { acceptsConnections } from '../../../../src/cluster/nats-server/port-probes.ts';
+import { ENTRY } from '../../../support/cluster.ts';
 import { createAuthority } from '../../../support/endpoint-relay.ts';
+import { until } from '../../../support/until.ts';
 
 const built = (path) => JSON.stringify(new URL(`../../../../dist/src/${path}.js`, import.meta.url).href);
 const NODE = `
@@ -22,7 +25,7 @@ const NODE = `
   import { SocketStore } from ${built('base/platform/socket-store')};
   import { S3Endpoint } from ${built('s3/endpoint/s3-endpoint')};
   const { gateway, current } = JSON.parse(process.env.PLAN);
-  const endpoint = new S3Endpoint({ clock, logger, metrics }, SocketStore.open(process.env, logger));
+  const endpoint = new S3Endpoint({ clock, logger, metrics }, SocketStore.open(process.env, clock, logger));
   const certificate = { current, follow: (take) => take(current) };
   await endpoint.open({ config: { s3: {}, nodes: [] }, node: { gateway }, certificate, ofFeatures: [] });
   console.log('open');
@@ -46,7 +49,7 @@ afterEach(async () => {
 });
 
 /** The earlier process listened on `earlierHost`, and the new one is to listen on `host`. */
-async function startProcess(earlierHost, host, native) {
+async function startProcess(earlierHost, host, native, args = ['--input-type=module', '-e', NODE]) {
   const { key, cert } = await (await createAuthority()).issue('guest');
   const earlier = createServer().listen(0, earlierHost);
   await once(earlier, 'listening');
@@ -57,7 +60,7 @@ async function startProcess(earlierHost, host, native) {
     PREDASTORE_NATIVE: native,
     ...{ NOTIFY_SOCKET: '@none', RUNTIME_DIRECTORY: directory, LISTEN_FDNAMES: 'port' },
   };
-  const command = [process.execPath, '--input-type=module', '-e', NODE];
+  const command = [process.execPath, ...args];
   const stdio = ['ignore', 'pipe', 'inherit', descriptorOf(earlier)];
   child = spawn('sh', ['-c', AS_MAIN_PROCESS, 'sh', ...command], { env, stdio });
   earlier.close();
@@ -89,4 +92,23 @@ test('a socket at another address is closed and removed from the store, and the 
   expect(await readinessAt('127.0.0.2', port)).toBe('this node is starting\n');
   expect(await acceptsConnections('127.0.0.1', port)).toBe(false);
   expect(notices()).toBe('FDSTOREREMOVE=1\n--fd=3\n');
+});
+
+test('a node that waits for its machine closes the socket before clients give up', async () => {
+  // The address is reserved for documentation, so no machine has it. Nothing connects to it.
+  const host = 'host = "192.0.2.1"';
+  const nodes = `[[db]]\nid = 1\n${host}\nport = 4222\n[[storage]]\nid = 1\n${host}\nport = 9991`;
+  const [config, key] = [join(directory, 'cluster.toml'), join(directory, 'key')];
+  const auth =
+    '[[auth]]\naccess_key_id = "admin"\nsecret_access_key = "password"\naccount_id = "000000000000"';
+  writeFileSync(config, `version = 1\nregion = "us-east-1"\n[rs]\ndata = 1\nparity = 0\n${nodes}\n${auth}\n`);
+  utimesSync(config, 0, 0);
+  writeFileSync(key, randomBytes(32), { mode: 0o600 });
+  const flags = ['--config', config, '--node', '1', '--base-path', directory, '--encryption-key-file', key];
+  const port = await startProcess('127.0.0.1', '127.0.0.1', undefined, [ENTRY, ...flags]);
+
+  await until(() => notices().includes('FDSTOREREMOVE'), 80_000);
+
+  await until(async () => !(await acceptsConnections('127.0.0.1', port)), 5_000);
+  expect(child.exitCode).toBeNull();
 });

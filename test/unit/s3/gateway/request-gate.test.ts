@@ -67,6 +67,14 @@ test('a hold that lasts a minute answers 503 until it is released', async () => 
   expect(outcomes).toEqual(['/bucket/a 503', '/bucket/b 503', '/bucket/c']);
 });
 
+test('the time that clients have waited for the process counts towards that minute', async () => {
+  const { clock, gate, outcomes, send } = bench();
+  gate.hold(25_000);
+  void send('/bucket/a');
+  await clock.advance(35_000);
+  expect(outcomes).toEqual(['/bucket/a 503']);
+});
+
 test('a hold ends the long polls that are running, and not those after its release', () => {
   const gate = new RequestGate(new TestClock());
   const running = gate.draining;
