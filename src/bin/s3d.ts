@@ -14,6 +14,7 @@ import { S3D_COMMANDS, parseS3dFlags, s3dHelp } from '../tools/cli/s3d-flags.ts'
 import { S3D_HANDLERS } from '../tools/cli/s3d-handlers.ts';
 import { errorCodeOf, isDeviceError, isResourceError, messageOf } from '../base/core/errors.ts';
 import { isJournal, isSystemdService, withPriority } from '../base/platform/journal.ts';
+import { LogOutput } from '../base/platform/log-output.ts';
 import { replaceEarlierFlags } from '../base/platform/process-flags.ts';
 import { releaseText, RUNNING_RELEASE } from '../base/platform/version.ts';
 import { mayPass } from '../base/core/passing-condition.ts';
@@ -70,7 +71,7 @@ main(process.argv.slice(2)).then(
   (error: unknown) => {
     // The message may end with the last lines of nats-server's log.
     const line = textFor(process.stderr, `s3d: ${messageOf(error)}`.split('\n'));
-    process.stderr.write(isJournal(process.stderr.fd) ? withPriority(line) : line);
+    new LogOutput('stderr').write(isJournal(process.stderr.fd) ? withPriority(line) : line);
     process.exit(isMisuse(error) ? EXIT.misused : EXIT.failed);
   },
 );

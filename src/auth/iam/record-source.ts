@@ -2,13 +2,11 @@
 
 import { LRUCache } from 'lru-cache';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { LogThrottle } from '../../base/platform/log-throttle.ts';
 import type { BucketListener } from './record-cache.ts';
 import type { Reading, RecordProblem } from './record-fields.ts';
 import { KNOWN_VERSION, READERS, VERSION_KEY, type IamBucket, type Records } from './records.ts';
 import type { SecretBox } from './secret-box.ts';
 
-const LOG_INTERVAL_MS = 60_000;
 /** For each bucket, `inspect` reads at most this many refused records, and this many of the newest ones. */
 const INSPECTED_MAX = 16;
 
@@ -42,14 +40,12 @@ export class RecordSource<Kind extends IamBucket> {
   readonly bucket: RecordBucket;
   readonly #kind: Kind;
   readonly #options: SourceOptions;
-  readonly #throttle: LogThrottle<string | undefined>;
   readonly #refused = new LRUCache<string, true>({ max: INSPECTED_MAX });
 
   constructor(kind: Kind, options: SourceOptions) {
     this.bucket = options.buckets[kind];
     this.#kind = kind;
     this.#options = options;
-    this.#throttle = new LogThrottle(options.clock, LOG_INTERVAL_MS);
   }
 
   async read(key: string): Promise<Records[Kind] | undefined> {
@@ -94,12 +90,10 @@ export class RecordSource<Kind extends IamBucket> {
 
   #report(key: string, problem: RecordProblem): void {
     this.#refused.set(key, true);
-    this.#throttle.run(problem.field, (suppressed) => {
-      const fields = { bucket: this.bucket.name, key, ...problem, suppressed };
-      this.#options.logger.error(
-        'an IAM record cannot be read: requests that depend on it are denied',
-        fields,
-      );
-    });
+    this.#options.logger.error(
+      'an IAM record cannot be read: requests that depend on it are denied',
+      { bucket: this.bucket.name, key, ...problem },
+      ['bucket', 'field'],
+    );
   }
 }

@@ -420,7 +420,9 @@ export class Reencoder {
     this.#metrics.failed();
     this.#failure = `Blob ${write} could not be re-encoded and will be tried again: ${messageOf(error)}`;
     const fields = { write, reason: messageOf(error) };
-    this.#parts.objects.logger.warn('a blob could not be re-encoded; the next pass tries again', fields);
+    this.#parts.objects.logger.warn('a blob could not be re-encoded; the next pass tries again', fields, [
+      'reason',
+    ]);
   }
 
   /** Logs the end once for each set of rules, and not for the move of every later object. */

@@ -13,6 +13,7 @@ import type { Timer } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { systemFiles } from '../../base/platform/files.ts';
+import { LogOutput, standardOutput } from '../../base/platform/log-output.ts';
 import { RepeatedNotice } from '../../base/platform/repeated-notice.ts';
 import type { SpaceAccount } from '../../base/platform/space-account.ts';
 import { settled } from '../../base/platform/task.ts';
@@ -41,7 +42,7 @@ export class JsonLines {
   readonly #notice = new RepeatedNotice(NOTICE_INTERVAL_MS);
   /** Undefined unless the file is on a disk of the node. */
   #space: SpaceAccount | undefined;
-  #output: WriteStream | NodeJS.WriteStream;
+  #output: WriteStream | LogOutput;
   #gathered: Buffer | undefined;
   #bytes = 0;
   #lines = 0;
@@ -54,7 +55,7 @@ export class JsonLines {
       'predastore_access_log_dropped_total',
       'Lines of the access log that were not written, because their reader is too slow or the disk refuses them',
     );
-    this.#output = options.path === STANDARD_OUTPUT ? process.stdout : this.#open();
+    this.#output = options.path === STANDARD_OUTPUT ? standardOutput() : this.#open();
     if (options.path !== STANDARD_OUTPUT) this.#lookLater();
   }
 
@@ -72,7 +73,7 @@ export class JsonLines {
     this.#look?.cancel();
     this.#write();
     const output = this.#output;
-    if (output === process.stdout) return;
+    if (output instanceof LogOutput) return;
     await new Promise<void>((resolve) => output.end(resolve));
   }
 
@@ -83,9 +84,20 @@ export class JsonLines {
     this.#gathered = undefined;
     this.#bytes = this.#lines = 0;
     if (bytes === undefined) return;
-    const isWritable = !this.#output.destroyed && this.#output.writableLength <= UNWRITTEN_BYTES_MAX;
-    if (isWritable && this.#takeRoom(bytes.length)) this.#output.write(bytes);
-    else this.#dropped.add(lines);
+    if (!this.#offer(bytes)) this.#dropped.add(lines);
+  }
+
+  #offer(bytes: Buffer): boolean {
+    const output = this.#output;
+    if (output instanceof LogOutput) {
+      if (output.isBehind) return false;
+      output.write(bytes.toString());
+      return true;
+    }
+    const isWritable = !output.destroyed && output.writableLength <= UNWRITTEN_BYTES_MAX;
+    if (!isWritable || !this.#takeRoom(bytes.length)) return false;
+    output.write(bytes);
+    return true;
   }
 
   #takeRoom(bytes: number): boolean {
@@ -124,8 +136,8 @@ export class JsonLines {
       () => true,
       () => false,
     );
-    if (isThere && !this.#output.destroyed) return;
     const before = this.#output;
+    if (before instanceof LogOutput || (isThere && !before.destroyed)) return;
     this.#output = this.#open();
     before.end();
   }

@@ -40,7 +40,6 @@ import type { TokenVerifier } from './token-verifier.ts';
 
 const RANDOM_BYTES = 32;
 /** Anonymous callers can cause failures, so each provider gets one warning in this time. */
-const WARNING_INTERVAL_MS = 60_000;
 
 interface Parts extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly providers: Pick<ProviderTable, 'list' | 'catchUp'>;
@@ -51,7 +50,6 @@ interface Parts extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
 
 export class ConsoleSignIn {
   readonly #parts: Parts;
-  readonly #warnedMs = new WeakMap<SignInProvider, number>();
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -120,7 +118,7 @@ export class ConsoleSignIn {
   }
 
   async #withClient<T>(provider: SignInProvider, use: (client: OAuthClient) => T | Promise<T>): Promise<T> {
-    const { connections, cipher, clock, logger } = this.#parts;
+    const { connections, cipher, logger } = this.#parts;
     const { http, discovery } = connections.of(provider);
     const client = await createOAuthClient(provider, { http, discovery: await discovery.get(), cipher });
     try {
@@ -128,11 +126,8 @@ export class ConsoleSignIn {
     } catch (error) {
       const refusal = isS3Error(error) ? error : refusalOf(client, error);
       if (refusal !== undefined) throw refusal;
-      if (clock.monotonicMs() - (this.#warnedMs.get(provider) ?? -Infinity) >= WARNING_INTERVAL_MS) {
-        this.#warnedMs.set(provider, clock.monotonicMs());
-        const fields = { provider: providerArn(provider), reason: failureOf(client, error) };
-        logger.warn('a sign-in to the console failed at the OIDC provider', fields);
-      }
+      const fields = { provider: providerArn(provider), reason: failureOf(client, error) };
+      logger.warn('a sign-in to the console failed at the OIDC provider', fields);
       throw providerUnavailable();
     }
   }

@@ -21,7 +21,6 @@ import { messageOf } from '../../base/core/errors.ts';
 import type { Timer } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { supervise } from '../../base/platform/task.ts';
-import { LogThrottle } from '../../base/platform/log-throttle.ts';
 import { AccountQueue, type Attempt } from './account-queue.ts';
 import type { BacklogStream, QueuedEvent } from './backlog-stream.ts';
 import { Endpoint, type Failure } from './endpoint.ts';
@@ -37,8 +36,6 @@ const RETRY_MAX_MS = { unavailable: 30_000, rejected: 600_000 } as const;
 /** The longest pause between two probes, unless the endpoint asks for more with `Retry-After`. */
 const PAUSE_MAX_MS = 15_000;
 const RETRY_AFTER_MAX_MS = 300_000;
-/** The same warning is logged at most this often for one webhook. */
-const LOG_INTERVAL_MS = 60_000;
 
 const DROP_MESSAGES: Readonly<Record<DropReason, string>> = {
   overflow: 'the backlog of a webhook is full, so the account with the most events lost its oldest',
@@ -64,7 +61,6 @@ export class WebhookSender {
   /** The account whose turn is next comes first. */
   readonly #queues = new Map<string, AccountQueue>();
   readonly #inFlight = new Map<Promise<void>, AbortController>();
-  readonly #logThrottle: LogThrottle<string>;
   #record: WebhookRecord;
   #endpoint: Endpoint;
   #status: WebhookStatus;
@@ -75,7 +71,6 @@ export class WebhookSender {
 
   constructor(parts: SenderParts, record: WebhookRecord, status: WebhookStatus) {
     this.#parts = parts;
-    this.#logThrottle = new LogThrottle(parts.clock, LOG_INTERVAL_MS);
     this.#record = record;
     this.#status = status;
     this.#endpoint = new Endpoint(record, parts.cipher, parts.clock);
@@ -138,7 +133,9 @@ export class WebhookSender {
     this.unpurged.set(account, sequence);
     this.#status = withDrop(this.#status, { account, events, reason, atMs: clock.nowMs() });
     metrics.dropped.add(events, { webhook: this.#record.name, reason });
-    this.#warn(DROP_MESSAGES[reason], { account, events, droppedInAll: this.#status.dropped });
+    const fields = { webhook: this.#record.name, account, events, droppedInAll: this.#status.dropped };
+    if (reason === 'discarded') this.#parts.logger.info(DROP_MESSAGES[reason], fields);
+    else this.#warn(DROP_MESSAGES[reason], fields);
   }
 
   /** Aborts the requests in flight. Their events stay in the stream. */
@@ -293,9 +290,11 @@ export class WebhookSender {
   }
 
   #warn(message: string, fields: Readonly<Record<string, unknown>>): void {
-    this.#logThrottle.run(message, (suppressed) =>
-      this.#parts.logger.warn(message, { webhook: this.#record.name, ...fields, suppressed }),
-    );
+    this.#parts.logger.warn(message, { webhook: this.#record.name, ...fields }, [
+      'webhook',
+      'account',
+      'reason',
+    ]);
   }
 }
 

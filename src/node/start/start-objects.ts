@@ -69,7 +69,7 @@ function createObjectContext(
     kmsSecrets,
     replicationClaims: new ReplicationClaims(),
     room,
-    overflows: new OverflowReports({ clock, logger, metrics: runtime.metrics }),
+    overflows: new OverflowReports({ logger, metrics: runtime.metrics }),
     bodyTurns: new BodyTurns(clock),
     erasureCode: createErasureCode,
     shards,

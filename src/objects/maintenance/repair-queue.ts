@@ -144,7 +144,7 @@ export class RepairQueue {
       this.#remember(queued, delayMs);
       this.#postponed += 1;
       const fields = { write: blob.write, delayMs, code: errorCodeOf(error), reason: messageOf(error) };
-      logger.warn('a shard cannot be rebuilt yet', fields);
+      logger.warn('a shard cannot be rebuilt yet', fields, ['code', 'reason']);
     } finally {
       working.abort();
     }

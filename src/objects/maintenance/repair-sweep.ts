@@ -291,6 +291,9 @@ export class RepairSweep {
     this.#report = { ...this.#report, failed: this.#report.failed + 1 };
     const fields = { write, index, code: errorCodeOf(error), reason: messageOf(error) };
     if (fields.code === 'store-full' && isProtective(order.kind)) this.#withoutRoomNow += 1;
-    this.#context.logger.warn('a shard cannot be rebuilt yet; the next sweep tries again', fields);
+    this.#context.logger.warn('a shard cannot be rebuilt yet; the next sweep tries again', fields, [
+      'code',
+      'reason',
+    ]);
   }
 }

@@ -109,12 +109,16 @@ export class ShardChoice {
 
   #report(index: number, error: unknown): void {
     if (errorCodeOf(error) === 'shard-corrupt') this.#context.damage?.report(this.blob, index);
-    this.#context.logger.warn('failed to read a shard; trying other shards', {
-      write: this.blob.write,
-      index,
-      node: this.nodeOf(index),
-      reason: messageOf(error),
-    });
+    this.#context.logger.warn(
+      'failed to read a shard; trying other shards',
+      {
+        write: this.blob.write,
+        index,
+        node: this.nodeOf(index),
+        reason: messageOf(error),
+      },
+      ['node', 'reason'],
+    );
   }
 
   excludeAbsent(index: number): void {

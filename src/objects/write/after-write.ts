@@ -20,7 +20,9 @@ export function journalMissing(
     if (blob.missing === undefined) continue;
     context.metadata.enqueueRepair({ v: 1, ...addressOf(object), blob }).catch((error: unknown) => {
       const fields = { bucket: object.bucket.name, write: blob.write, code: errorCodeOf(error) };
-      context.logger.warn('failed to queue the repair of a degraded write; the sweep will find it', fields);
+      context.logger.warn('failed to queue the repair of a degraded write; the sweep will find it', fields, [
+        'code',
+      ]);
     });
   }
 }

@@ -3,16 +3,12 @@
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 
-const LOG_INTERVAL_MS = 60_000;
-
 export class OverflowReports {
-  readonly #runtime: Pick<Runtime, 'clock' | 'logger'>;
+  readonly #runtime: Pick<Runtime, 'logger'>;
   readonly #writes: CounterMetric;
   readonly #bytes: CounterMetric;
-  /** By class. */
-  readonly #loggedMs = new Map<string, number>();
 
-  constructor(runtime: Pick<Runtime, 'clock' | 'logger' | 'metrics'>) {
+  constructor(runtime: Pick<Runtime, 'logger' | 'metrics'>) {
     this.#runtime = runtime;
     this.#writes = runtime.metrics.counter(
       'predastore_class_overflow_writes_total',
@@ -30,9 +26,6 @@ export class OverflowReports {
     const labels = { class: full, into };
     this.#writes.add(1, labels);
     this.#bytes.add(bytes, labels);
-    const nowMs = this.#runtime.clock.monotonicMs();
-    if (nowMs - (this.#loggedMs.get(full) ?? -Infinity) < LOG_INTERVAL_MS) return;
-    this.#loggedMs.set(full, nowMs);
     this.#runtime.logger.warn('a storage class is full, and new data goes to its overflow class', labels);
   }
 }

@@ -102,11 +102,12 @@ export class Channel<Remote extends Methods<Remote>> {
     if (this.#frames.length >= BATCH_MESSAGES_MAX) this.#flush();
     else if (!this.#isFlushDue) {
       this.#isFlushDue = true;
-      afterTurn(this.#flushDue);
+      afterTurn(this.flush);
     }
   }
 
-  readonly #flushDue = (): void => {
+  /** Sends the gathered messages without waiting for the end of the turn. */
+  readonly flush = (): void => {
     this.#isFlushDue = false;
     if (this.#frames.length > 0) this.#flush();
   };

@@ -163,6 +163,8 @@ export interface MainMethods {
   renderMetrics(options: { readonly withTenants: boolean } | undefined): Promise<string>;
   report(report: Report): void;
   logAccess(record: AccessRecord): void;
+  /** A line of the JSON log. Only the main thread writes to standard output. */
+  log(line: string): void;
 }
 
 export interface WorkerMethods {

@@ -4,7 +4,7 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { present } from '../../base/core/assert.ts';
 import { systemClock } from '../../base/platform/clock.ts';
-import { createLogger } from '../../base/platform/json-logger.ts';
+import { createLoggerTo } from '../../base/platform/json-logger.ts';
 import { systemRandom } from '../../base/platform/random.ts';
 import { Channel } from './channel.ts';
 import type { MainMethods, WorkerMethods, WorkerSettings } from './protocol.ts';
@@ -13,7 +13,8 @@ import { WorkerGateway } from './worker-gateway.ts';
 const settings = workerData as WorkerSettings;
 const port = present(parentPort ?? undefined, 'the port to the main thread');
 const main = new Channel<MainMethods>(port);
-const logger = createLogger(settings.logLevel, {
+process.on('exit', main.flush);
+const logger = createLoggerTo((line) => main.tell('log', line), settings.logLevel, {
   node: settings.node,
   part: 'gateway',
   worker: settings.worker,

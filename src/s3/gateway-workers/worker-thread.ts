@@ -2,6 +2,7 @@
 // it held when it ends.
 
 import { Worker } from 'node:worker_threads';
+import { lineWriter } from '../../base/platform/json-logger.ts';
 import type { GatewayOptions } from '../gateway/gateway.ts';
 import { CallServer, type CallTarget } from './call-server.ts';
 import { Channel } from './channel.ts';
@@ -58,6 +59,7 @@ export class WorkerThread {
         for (const one of series) metrics.add(one);
         components().traffic?.add(traffic);
       },
+      log: lineWriter(),
       logAccess: (record) => {
         const { onAccess, logger } = components();
         try {

@@ -442,9 +442,9 @@ export class RequestHandler {
       status: shown.status,
     };
     if (exchange.response.destroyed) logger.debug('S3 client went away', fields);
-    // A flood of refusals must not flood the log; what sheds the load reports it.
+    // The part that sheds load reports that itself.
     else if (shown.status >= 500 && shown.code !== 'NotImplemented' && shown.code !== 'SlowDown')
-      logger.warn('S3 request failed', { ...fields, error });
+      logger.warn('S3 request failed', { ...fields, error }, ['code', 'error']);
     else logger.debug('S3 request refused', fields);
   }
 

@@ -101,7 +101,7 @@ export class Listener {
     // as AWS does.
     server.on('checkContinue', serve);
     server.on('checkExpectation', serve);
-    const unparsed = new UnparsedRequests(context.logger, context.clock);
+    const unparsed = new UnparsedRequests(context.logger);
     server.on('clientError', (error: Error, socket: Socket) => {
       const connection = sockets.connectionOf(socket);
       const refuse = (): void => {

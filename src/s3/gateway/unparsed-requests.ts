@@ -14,8 +14,6 @@ import { limitHandshakes } from '../../base/platform/handshake-timeout.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { escapeXml } from './xml.ts';
 
-/** For each reason, so that a flood of malformed requests does not flood the log. */
-const WARNING_INTERVAL_MS = 1_000;
 /** OpenSSL's error codes for input that is not TLS. It recognizes only some HTTP methods. */
 const NOT_TLS: readonly string[] = ['ERR_SSL_HTTP_REQUEST', 'ERR_SSL_WRONG_VERSION_NUMBER'];
 
@@ -26,13 +24,9 @@ export const PLAIN_REFUSAL = rawRefusal(
 
 export class UnparsedRequests {
   readonly #logger: Logger;
-  readonly #clock: Clock;
-  /** By the error codes of the HTTP parser, of which there are about forty. */
-  readonly #warnedMs = new Map<string, number>();
 
-  constructor(logger: Logger, clock: Clock) {
+  constructor(logger: Logger) {
     this.#logger = logger;
-    this.#clock = clock;
   }
 
   /** Handles a `clientError` of Node.js on a connection that is not answering a request. */
@@ -50,11 +44,8 @@ export class UnparsedRequests {
       return rawRefusal('RequestTimeout', undefined, '408 Request Timeout');
     if (reason === 'HPE_HEADER_OVERFLOW') return rawRefusal('RequestHeaderSectionTooLarge');
     if (!reason.startsWith('HPE_')) return undefined;
-    const nowMs = this.#clock.monotonicMs();
-    const isDue = nowMs - (this.#warnedMs.get(reason) ?? -Infinity) >= WARNING_INTERVAL_MS;
-    if (isDue) this.#warnedMs.set(reason, nowMs);
     const fields = { peer, reason, detail: error.message };
-    this.#logger[isDue ? 'warn' : 'debug']('refused a request that is not valid HTTP', fields);
+    this.#logger.warn('refused a request that is not valid HTTP', fields, ['reason']);
     return rawRefusal('InvalidRequest', `The request is not valid HTTP (${error.message}).`);
   }
 }

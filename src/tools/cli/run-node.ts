@@ -10,7 +10,8 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { startTracing } from '../../base/platform/tracing/start-tracing.ts';
 import { RUNNING_RELEASE } from '../../base/platform/version.ts';
 import { systemClock } from '../../base/platform/clock.ts';
-import { createLogger } from '../../base/platform/json-logger.ts';
+import { createLogger, isExpected } from '../../base/platform/json-logger.ts';
+import { ignoreStreamErrors } from '../../base/platform/log-output.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { memoryLimitBytes } from '../../base/platform/process-usage.ts';
 import { createMetrics } from '../../base/platform/prometheus.ts';
@@ -31,6 +32,7 @@ const LAST_TRACES_MS = 2_000;
 /** `resolve` is called again while the node waits for its machine, so that a corrected file takes effect. */
 export async function runNode(resolve: () => ResolvedSettings, notices: readonly string[]): Promise<void> {
   applyProcessSettings();
+  ignoreStreamErrors();
   const asked = signalled();
   // Without a listener, a reload would end a waiting node, which has yet to read its key and certificate.
   process.on('SIGHUP', () => undefined);
@@ -148,7 +150,9 @@ function signalled(): Promise<NodeJS.Signals> {
 /** After a bug the state of the process cannot be trusted, so it exits, and its supervisor restarts it. */
 function exitOnBugs(logger: Logger): void {
   const end = (what: string) => (error: unknown) => {
-    logger.error(what, { error });
+    // The logger omits the stack of an expected error, but nothing has caught this one.
+    const stack = error instanceof Error && isExpected(error) ? error.stack : undefined;
+    logger.error(what, { error, stack });
     process.exit(EXIT.failed);
   };
   process.on('uncaughtException', end('uncaught exception'));

@@ -23,7 +23,11 @@ const { credentials } = CAPTURED;
 const idOf = (name) => credentials[name].accessKeyId;
 
 const errors = [];
-const logger = { ...silentLogger, error: (_message, fields) => errors.push(fields), child: () => logger };
+const logger = {
+  ...silentLogger,
+  error: (_message, fields, condition) => errors.push({ ...fields, condition }),
+  child: () => logger,
+};
 let nats, connection, iam, bench, directory;
 
 beforeAll(async () => {
@@ -125,7 +129,8 @@ describe('a record of another form', () => {
     await listBecomes(credentials[name], expected);
     expect(await list(credentials[name])).toBe(expected);
     const lines = errors.filter((line) => line.bucket === bucket && line.field === field);
-    expect(lines).toEqual([{ bucket, key, field, reason: expect.any(String), suppressed: 0 }]);
+    const line = { bucket, key, field, reason: expect.any(String), condition: ['bucket', 'field'] };
+    expect(lines).toEqual([line, ...lines.slice(1).map(() => line)]);
     const checks = await doctor();
     const detail = expect.stringContaining(`${key} in ${bucket} are denied: the field ${field} `);
     expect(checks).toEqual([expect.objectContaining({ result: 'failed', detail })]);

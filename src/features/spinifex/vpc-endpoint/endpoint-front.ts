@@ -26,7 +26,6 @@ import {
   type FrontOptions,
 } from '../../../base/platform/tls-front.ts';
 import { descriptorOf, listenAt } from '../../../base/platform/listening-socket.ts';
-import { LogThrottle } from '../../../base/platform/log-throttle.ts';
 import type { CounterMetric } from '../../../base/platform/metrics.ts';
 import { parseProxyHeader, PROXY_PREFIX_BYTES, proxyPayloadBytes, type ProxyHeader } from './proxy-header.ts';
 
@@ -34,7 +33,6 @@ import { parseProxyHeader, PROXY_PREFIX_BYTES, proxyPayloadBytes, type ProxyHead
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 const PENDING_MAX = 1024;
 const CLIENT_AUTH_USAGE = '1.3.6.1.5.5.7.3.2';
-const REJECTION_LOG_INTERVAL_MS = 60_000;
 const REJECTION_ADVICE = {
   tls: 'The TLS handshake failed. Only the relay of Spinifex should connect here, with TLS 1.3.',
   certificate: 'The peer needs a certificate from the CA in tls_ca that has the client-auth usage.',
@@ -289,13 +287,11 @@ type RejectionReason = keyof typeof REJECTION_ADVICE;
  * Counts the connections that the VPC endpoint listener rejects, and logs each reason at most once a minute.
  */
 class Rejections {
-  readonly #parts: Pick<Runtime, 'clock' | 'logger' | 'metrics'>;
+  readonly #parts: Pick<Runtime, 'logger' | 'metrics'>;
   readonly #counter: CounterMetric;
-  readonly #throttle: LogThrottle<RejectionReason>;
 
-  constructor(parts: Pick<Runtime, 'clock' | 'logger' | 'metrics'>) {
+  constructor(parts: Pick<Runtime, 'logger' | 'metrics'>) {
     this.#parts = parts;
-    this.#throttle = new LogThrottle(parts.clock, REJECTION_LOG_INTERVAL_MS);
     this.#counter = parts.metrics.counter(
       'predastore_vpc_endpoint_rejections_total',
       'Connections that the VPC endpoint listener rejected, by reason',
@@ -305,9 +301,7 @@ class Rejections {
 
   record(reason: RejectionReason, fields: LogFields): void {
     this.#counter.add(1, { reason });
-    this.#throttle.run(reason, (suppressed) => {
-      const message = `The VPC endpoint listener rejected a connection. ${REJECTION_ADVICE[reason]}`;
-      this.#parts.logger.warn(message, { reason, ...fields, suppressed });
-    });
+    const message = `The VPC endpoint listener rejected a connection. ${REJECTION_ADVICE[reason]}`;
+    this.#parts.logger.warn(message, { reason, ...fields }, ['reason']);
   }
 }

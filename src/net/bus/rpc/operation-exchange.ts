@@ -459,7 +459,7 @@ export class OperationExchange {
     const fields = { operation: this.#operation.description.name, requestId: this.#context.requestId, error };
     if (s3.code === 'InternalError') this.#parts.logger.error('an operation failed', fields);
     else if (s3.status >= 500 && s3.code !== 'SlowDown')
-      this.#parts.logger.warn('could not complete an operation', fields);
+      this.#parts.logger.warn('could not complete an operation', fields, ['error']);
     else this.#parts.logger.debug('an operation was refused', fields);
   }
 

@@ -29,7 +29,7 @@ import { STORAGE_CLASS_DEFAULT, type ClassDefinition } from '../../../contracts/
 import { classesNamedBy, transitionTargets } from '../../../objects/transitions.ts';
 
 const NO_EFFECT_HEADER = 'X-Predastore-No-Effect';
-/** Each code is logged at most this often, however many requests have it. */
+/** Longer than the logger's own interval, because some programs send such a part with every request. */
 const LOG_INTERVAL_MS = 600_000;
 
 type Message = Readonly<Record<string, unknown>>;
@@ -38,7 +38,7 @@ export interface WarningParts extends NoEffectContext, Pick<Runtime, 'clock' | '
 
 /** Adds the header to the replies of operations that have a rule. */
 export function withNoEffectWarnings(table: OperationTable, parts: WarningParts): OperationTable {
-  const throttle = new LogThrottle<NoEffectCode>(parts.clock, LOG_INTERVAL_MS);
+  const throttle = new LogThrottle(parts.clock, { intervalMs: LOG_INTERVAL_MS, firstLines: 1 });
   return mapHandlers(table, (handler, name) => {
     const rule = ruleOf(name);
     if (rule === undefined) return handler;

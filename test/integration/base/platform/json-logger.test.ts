@@ -56,3 +56,31 @@ test('a support bundle finds the secrets in a line of text', () => {
     '<4>WARN [redacted]  reason="[redacted]" url=https://[redacted]@host/[redacted] node=1\n',
   );
 });
+
+function linesOf(code: string) {
+  const module = new URL('../../../../dist/src/base/platform/json-logger.js', import.meta.url);
+  const script = `const log = (await import('${module.href}')).createLogger('info'); ${code}`;
+  const output = execFileSync(process.execPath, ['--input-type=module', '-e', script], { encoding: 'utf8' });
+  return output.match(/.+/g)!.map((line) => JSON.parse(line));
+}
+
+test('repeated warnings are counted for each disk, and changes by operators are all logged', () => {
+  const lines = linesOf(`
+    for (let n = 0; n < 10; n += 1) {
+      for (const disk of [1, 2]) log.child({ disk }).warn('full', { bucket: n, size: 1n }, ['size']);
+      log.info('changed');
+    }
+    process.exit();`);
+  const countsOf = (disk) => lines.filter((line) => line.disk === disk).map((line) => line.suppressed);
+  expect([countsOf(1), countsOf(2)]).toEqual(Array(2).fill([undefined, undefined, undefined, 7]));
+  expect(lines.filter(({ msg }) => msg === 'changed')).toHaveLength(10);
+});
+
+test('only an unforeseen error has a stack trace', () => {
+  const lines = linesOf(`
+    const coded = (code, cause) => Object.assign(new Error(code, { cause }), { code });
+    const errors = [coded('store-full', coded('ENOSPC')), coded('internal'), coded('store-failed', new TypeError())];
+    for (const error of [...errors, new Error()]) log.error('failed', { error });`);
+  expect(lines.map(({ error }) => 'stack' in error)).toEqual([false, true, true, true]);
+  expect(lines[0].error).toMatchObject({ code: 'store-full', message: 'store-full: ENOSPC' });
+});

@@ -50,7 +50,10 @@ async function start({
   const parts = {
     caFile,
     clock,
-    logger: { ...silentLogger, warn: (_message, fields) => warnings.push(fields) },
+    logger: {
+      ...silentLogger,
+      warn: (_message, fields, condition) => warnings.push({ ...fields, condition }),
+    },
     metrics: { ...noMetrics, counter: () => ({ add: (_amount, { reason }) => reasons.push(reason) }) },
   };
   const gateway = await startGateway(
@@ -156,12 +159,12 @@ test('only a relay with TLS 1.3 and a client-auth certificate of the CA is serve
     expect(await ask(proxyHeader(), { relay })).toBe('closed');
   expect(await ask(proxyHeader(), { relay: { ...host, maxVersion: 'TLSv1.2' } })).toBe('closed');
   expect(reasons).toEqual([...Array(4).fill('certificate'), 'tls']);
-  expect(warnings.map(({ peer }) => peer)).toEqual(['127.0.0.1', '127.0.0.1']);
+  expect(warnings.map(({ peer }) => peer)).toEqual(Array(5).fill('127.0.0.1'));
   expect(origins).toEqual([]);
 });
 
 test('an invalid header closes the connection, and is logged once a minute', async () => {
-  const { ask, reasons, warnings, clock } = await start();
+  const { ask, reasons, warnings } = await start();
   const all = tlvsOf({ policy: policyOf({}) });
   const replaced = (type, value) => all.map((tlv) => (tlv[0] === type ? [type, value] : tlv));
   const invalid = [
@@ -180,9 +183,7 @@ test('an invalid header closes the connection, and is logged once a minute', asy
   invalid.push(Buffer.alloc(0), proxyHeader({ guest: '127.0.0.1' }), proxyHeader().fill(0x22, 12, 13));
   for (const header of invalid) expect(await ask(header)).toBe('closed');
   expect(reasons).toEqual(invalid.map(() => 'header'));
-  await clock.advance(60_000);
-  await ask(invalid[0]);
-  expect(warnings.map(({ suppressed }) => suppressed)).toEqual([0, invalid.length - 1]);
+  expect(warnings).toMatchObject(invalid.map(() => ({ reason: 'header', condition: ['reason'] })));
 });
 
 test('a policy that cannot be enforced as written closes the connection', async () => {

@@ -203,7 +203,8 @@ export function outputFile(print: (text: string) => void): OpenFile {
       print(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString());
       return bytes.length;
     },
-    stat: () => new Stats(false),
+    // As the journal is.
+    stat: () => Object.assign(new Stats(false), { isFile: () => false, isSocket: () => true }),
     sync: (syscall) => {
       throw fileError('EINVAL', { syscall });
     },

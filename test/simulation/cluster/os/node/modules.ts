@@ -15,7 +15,6 @@ import { monotonicMs, sleep } from './globals.ts';
 import { http, https } from './http.ts';
 import { net, tls } from './net.ts';
 import { childProcessOf, osOf } from './processes.ts';
-import { runningProcess } from './running-process.ts';
 
 const real = createRequire(import.meta.url);
 const MIB = 2 ** 20;
@@ -87,13 +86,7 @@ const PACKAGES: Record<string, unknown> = {
   '@noble/curves/nist.js': nist,
   'ajv/dist/2020.js': sharedAjv(),
   'prom-client': { ...real('prom-client'), collectDefaultMetrics: () => undefined },
-  pino: {
-    pino: real('pino').pino,
-    destination: () => {
-      const own = runningProcess();
-      return { write: (line: string) => own.isAlive && own.write(line, 'stdout') };
-    },
-  },
+  pino: { pino: real('pino').pino, stdSerializers: real('pino').stdSerializers },
 };
 
 const SHARED: Record<string, unknown> = {
