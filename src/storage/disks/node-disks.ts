@@ -314,8 +314,10 @@ export class NodeDisks {
 
   #noteConditions(): void {
     const unhealthy = this.#all.filter(({ condition }) => condition !== 'ok');
-    // Their shards are about to be rebuilt or copied on other disks.
-    for (const disk of unhealthy) disk.entry = { ...disk.entry, hasDuplicates: true };
+    // Their shards are about to be rebuilt or copied on other disks. A rebuilt index brings back the copies
+    // that the mover has deleted, and orphan collection keeps those, because a record names their shards.
+    const rebuilt = this.#all.filter(({ store }) => store?.wasRebuilt === true && this.#all.length > 1);
+    for (const disk of [...unhealthy, ...rebuilt]) disk.entry = { ...disk.entry, hasDuplicates: true };
     if (unhealthy.length === 0) measureCapacity(this.#all);
     this.#adoptDetectedKinds(this.#all);
   }

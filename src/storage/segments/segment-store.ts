@@ -56,6 +56,7 @@ export async function openSegmentStore(options: SegmentStoreOptions): Promise<Di
 }
 
 class SegmentStore implements DiskStore {
+  readonly wasRebuilt: boolean;
   readonly #parts: StoreParts;
   readonly #numbers: ShardNumbers;
   readonly #nonces: NonceSource;
@@ -74,6 +75,7 @@ class SegmentStore implements DiskStore {
     const { options, state, index, segments } = parts;
     const { clock, logger, metrics } = options;
     this.#parts = parts;
+    this.wasRebuilt = segments.hasNewIndex && segments.count > 0;
     this.#numbers = new ShardNumbers(state);
     this.#nonces = randomNonces(options.random, clock);
     this.#space = parts.space;

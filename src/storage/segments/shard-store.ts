@@ -149,6 +149,8 @@ export interface ReclaimOutlook {
 
 /** The store of one directory. Its synchronous lookups let a caller decide across disks in one step. */
 export interface DiskStore extends ShardStore {
+  /** Whether it was opened with a freshly rebuilt index, in which deleted shards may have returned. */
+  readonly wasRebuilt: boolean;
   /** Whether the index has a row for the shard, even a damaged one. */
   holds(key: ShardKey): boolean;
   /** The indices of the committed shards of one write. */

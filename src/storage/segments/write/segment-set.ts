@@ -80,6 +80,8 @@ interface FoundFile {
 const ACTIVE_RECLAIM_BYTES = 64 * 1024 * 1024;
 
 export class SegmentSet {
+  /** Whether the index is opened for the first time since it was created or rebuilt. */
+  readonly hasNewIndex: boolean;
   readonly #parts: SegmentSetParts;
   readonly #segments = new Map<number, Segment>();
   readonly #active = new Map<WriteClass, Segment>();
@@ -89,6 +91,7 @@ export class SegmentSet {
 
   private constructor(parts: SegmentSetParts) {
     this.#parts = parts;
+    this.hasNewIndex = parts.index.nextSegment === undefined;
   }
 
   /** Lists the directory, and removes the segments without live shards. */

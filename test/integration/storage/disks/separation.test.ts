@@ -54,6 +54,16 @@ test('a disk that is added again keeps the shards that repair had put next to th
   await expectApart(2);
 });
 
+test('the copies that a rebuilt index brings back are removed again', async () => {
+  await node.start();
+  await fill(2);
+  await node.add(2);
+  await settled();
+  await node.restart(() => rm(`${node.directory.segments}/index`, { recursive: true }));
+  await settled();
+  await expectApart(2);
+});
+
 test('two shards of a write avoid two disks on one file system', async () => {
   node.spaces.set(node.path(3), { totalBytes: 2 ** 30, availableBytes: 2 ** 26 });
   await node.start(3);
