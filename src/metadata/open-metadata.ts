@@ -37,6 +37,7 @@ import { ServerDisks, type ServerDisksOptions } from './space/server-disks.ts';
 import { StreamTruncation, type TruncationOptions } from './space/stream-truncation.ts';
 import { StreamMetadata, type Durability, type PlaneParts } from './stream-metadata.ts';
 import { METADATA_STREAM, REPAIR_STREAM, repairSubject } from './subjects.ts';
+import type { ViewDirectoryOptions } from './view/view-directory.ts';
 import { ViewMaintenance, type ViewMaintenanceParts } from './view/view-maintenance.ts';
 import { View } from './view/view.ts';
 import type { RecordKind } from './records/record-kind.ts';
@@ -47,6 +48,7 @@ export interface MetadataOptions
     Pick<Runtime, 'spaceAccounts'>,
     Pick<TruncationOptions, 'keepForStragglers' | 'publishedSequence'>,
     Pick<ServerDisksOptions, 'members'>,
+    Pick<ViewDirectoryOptions, 'followsCleanStop'>,
     Pick<ViewMaintenanceParts, 'viewReserveBytes'> {
   /** A connection to the system account of the same servers; absent if none is configured. */
   readonly system?: BusConnection;

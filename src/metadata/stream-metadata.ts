@@ -62,7 +62,7 @@ import { providerTable, roleTable } from './tables/role-tables.ts';
 import type { TableParts } from './tables/table-parts.ts';
 import { uploadTable, type UploadTable } from './tables/upload-table.ts';
 import { versionTable, type VersionTable } from './tables/version-table.ts';
-import { warmView, type ViewMaintenance } from './view/view-maintenance.ts';
+import type { ViewMaintenance } from './view/view-maintenance.ts';
 import type { ViewSnapshot } from './view/view.ts';
 
 /** Each waits for a barrier. */
@@ -292,12 +292,12 @@ export class StreamMetadata {
 
   /** Feeds and repairs the view, and truncates the stream. */
   #run(healing: HealerParts): Promise<unknown> {
-    const { logger, room, truncation, maintenance, comparison, view, feed, clock } = this.#parts;
+    const { logger, room, truncation, maintenance, comparison, feed, clock } = this.#parts;
     const { signal } = this.#closing;
     const running = Promise.all([
       // When the feed ends, its waiters are released.
       this.#tail.run().finally(() => feed.dismiss()),
-      clock.sleep(WARMING_AFTER_MS, signal).then(() => warmView({ path: view.path, logger, signal })),
+      clock.sleep(WARMING_AFTER_MS, signal).then(() => maintenance.warm(signal)),
       maintenance.run(signal),
       comparison.run(signal),
       healView(healing),

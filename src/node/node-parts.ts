@@ -18,7 +18,7 @@ import type { ShardClient } from '../storage/shards/shard-client.ts';
 import { ShardServer } from '../storage/shard-server.ts';
 import { loadOrCreateNodeKey } from '../net/transport/node-key.ts';
 import type { PeerFilter, Transport } from '../net/transport/transport.ts';
-import type { DataDirectory } from '../storage/data-directory/data-directory.ts';
+import { followsCleanStop, type DataDirectory } from '../storage/data-directory/data-directory.ts';
 import { withClusterKeyCheck } from '../storage/data-directory/cluster-key-check.ts';
 import type { RunningParts } from './running-parts.ts';
 import { ShardViewTransport } from '../cluster/members/view-transport.ts';
@@ -346,7 +346,17 @@ export class NodeParts {
     const history = { rollback, earlierData, maintenanceState, recovery: this.#recovery };
     const metadata = await this.#parts.start(
       'metadata',
-      () => startMetadata({ ...plan, ...history, natsServer: nats, lines: this.#viewTransport }, runtime),
+      () =>
+        startMetadata(
+          {
+            ...plan,
+            ...history,
+            natsServer: nats,
+            lines: this.#viewTransport,
+            followsCleanStop: followsCleanStop(this.#directory),
+          },
+          runtime,
+        ),
       (plane) => plane.close(),
     );
     const links = { connection: bus.control, system: system?.control, participant: this.#role.participant };

@@ -1,7 +1,9 @@
 // Names the tables of the view and opens their LMDB environment.
 
+import { extname } from 'node:path';
 import { open, type Database, type RootDatabase } from 'lmdb';
 import { FREE_PAGE_CACHE_OPTIONS } from '../../base/platform/lmdb-commit.ts';
+import { openWithLockInMemory } from '../../base/platform/lmdb-lock.ts';
 import type { RowChanges } from './row-changes.ts';
 import { RowGroups } from './row-groups.ts';
 
@@ -72,10 +74,9 @@ export function openRows<Name extends string>(
   names: readonly Name[],
   settings: { readonly noSync?: true } = {},
 ): Readonly<Record<Name, Rows>> & { readonly root: RootDatabase<Buffer, Buffer> } {
-  const root = open<Buffer, Buffer>({
+  const options = {
     ...settings,
     ...FREE_PAGE_CACHE_OPTIONS,
-    path,
     pageSize: VIEW_PAGE_BYTES,
     maxDbs: DATABASES_MAX,
     encoding: 'binary',
@@ -89,7 +90,10 @@ export function openRows<Name extends string>(
     // As in segments/index/lmdb-tables.ts: the promise of an automatic batch cannot be handled, so a failed
     // commit would crash the process.
     eventTurnBatching: false,
-  });
+  } as const;
+  const root = openWithLockInMemory({ path, noSubdir: extname(path) !== '' }, (location) =>
+    open<Buffer, Buffer>({ ...options, ...location }),
+  );
   const table = (name: string): Rows =>
     root.openDB<Buffer, Buffer>({ name, encoding: 'binary', keyEncoding: 'binary' });
   const tables = names.map((name) => [name, table(name)] as const);

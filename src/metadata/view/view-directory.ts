@@ -12,6 +12,7 @@ import type { TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
 import { messageOf, wrapError } from '../../base/core/errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { systemFiles } from '../../base/platform/files.ts';
+import { ALWAYS_READ_BYTES } from '../../base/platform/mapped-file.ts';
 import { spaceAccountsOf, type SpaceAccount } from '../../base/platform/space-account.ts';
 import { convertView, legacyStateOf } from './legacy-view.ts';
 import { canBeOpened, VIEW_FILE, VIEW_VERSION } from './view-file.ts';
@@ -35,6 +36,8 @@ const REPLACED_FILE = 'replaced.lmdb';
 
 export interface ViewDirectoryOptions extends Pick<Runtime, 'clock' | 'logger' | 'spaceAccounts'> {
   readonly directory: string;
+  /** A large view is then opened without a search for bad sectors. Default false. */
+  readonly followsCleanStop?: boolean;
 }
 
 /** The account of the file system that holds the view. */
@@ -98,7 +101,8 @@ async function openCurrent(place: ViewDirectoryOptions): Promise<ViewStore | und
   const path = join(place.directory, VIEW_FILE);
   if (!pathExists(path)) return undefined;
   try {
-    if (!(await canBeOpened(path))) throw new ViewCorruptionError('The file');
+    const bytesMax = place.followsCleanStop === true ? ALWAYS_READ_BYTES : Infinity;
+    if (!(await canBeOpened(path, bytesMax))) throw new ViewCorruptionError('The file');
     return await ViewStore.open(path);
   } catch (error) {
     // A full disk or a lack of file descriptors says nothing against the file.

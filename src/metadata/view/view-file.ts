@@ -1,17 +1,20 @@
 // Names the file of a view and checks whether LMDB can open it without crashing.
 //
-// LMDB maps its file and trusts the contents, so a foreign or truncated file kills the process with a signal
-// instead of causing an error. This module therefore first checks the two meta pages and the length they
-// declare.
+// LMDB maps its file and trusts the contents, so a foreign, truncated or unreadable file kills the process
+// with a signal instead of causing an error. This module therefore first checks the two meta pages and the
+// length they declare, and reads the file.
 //
 // A meta page has a page header (24 bytes), magic (4), version (4), address (8), map size (8), two tables of
 // 48 bytes (the first begins with the page size), the last page number (8) and the transaction id (8). LMDB
 // uses native byte order, and all supported platforms are little-endian.
 
 import { truncate } from 'node:fs/promises';
+import { isDeviceError, messageOf } from '../../base/core/errors.ts';
 import { VIEW_RESERVE_BYTES } from '../../base/core/limits.ts';
 import { systemFiles, type OpenFile } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
+import { readMappedFile } from '../../base/platform/mapped-file.ts';
+import { ViewCorruptionError } from '../rows/view-rows.ts';
 import { VIEW_PAGE_BYTES } from '../rows/view-tables.ts';
 
 export const VIEW_VERSION = 10;
@@ -42,21 +45,33 @@ interface Meta {
 /**
  * Returns true for a file that LMDB can open safely, an empty file or a missing one. A harmlessly short file
  * is extended with zeros, because reading past its end would kill the process. If those pages held data,
- * reading them is then an ordinary error.
+ * reading them is then an ordinary error. Rejects with ViewCorruptionError if the disk cannot read a page in
+ * use, which is not tested for a view above `readBytesMax`.
  */
-export async function canBeOpened(path: string): Promise<boolean> {
+export async function canBeOpened(path: string, readBytesMax = Infinity): Promise<boolean> {
   // Other errors, such as a lack of descriptors or permissions, are no evidence against the file.
   const file = await ifExists(systemFiles.open(path, 'read'));
   if (file === undefined) return true;
   try {
     const size = await file.sizeBytes();
     if (size === 0) return true;
+    await requireReadable(file, path, META_PAGES * VIEW_PAGE_BYTES);
     const bytes = Number(declaredFileBytes(await readMetaPages(file)) ?? Infinity);
     if (size + UNWRITTEN_BYTES_MAX < bytes) return false;
+    if (bytes <= readBytesMax) await requireReadable(file, path, bytes);
     if (size < bytes) await truncate(path, bytes);
     return true;
   } finally {
     await file.close();
+  }
+}
+
+async function requireReadable(file: OpenFile, path: string, bytes: number): Promise<void> {
+  try {
+    await readMappedFile(file, bytes, { isBackwards: true });
+  } catch (error) {
+    if (!isDeviceError(error)) throw error;
+    throw new ViewCorruptionError(`The disk cannot read ${path} (${messageOf(error)}). The file`);
   }
 }
 

@@ -2,11 +2,12 @@
 // it into the page cache.
 
 import { freemem } from 'node:os';
-import { messageOf } from '../../base/core/errors.ts';
+import { isDeviceError, messageOf } from '../../base/core/errors.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { systemFiles, type Files } from '../../base/platform/files.ts';
 import type { Logger } from '../../base/platform/log.ts';
+import { readMappedFile } from '../../base/platform/mapped-file.ts';
 import { Task } from '../../base/platform/task.ts';
 import { WORKING_ROOM_BYTES } from '../../base/platform/space-account.ts';
 import type { View } from './view.ts';
@@ -25,7 +26,6 @@ const RESERVE_INTERVAL_MS = 5_000;
 const RESERVE_FRACTION_MAX = 0.02;
 /** The node's space reserve is released first. The view's follows if the disk is still full after that. */
 const FULL_LOOKS_MAX = 4;
-const PIECE_BYTES = 1024 * 1024;
 /** The largest share of the free memory that a preloaded view may take. */
 const SHARE_MAX = 0.75;
 
@@ -81,10 +81,23 @@ export class ViewMaintenance {
 
   /** The check visits the pages in no useful order, which takes a hard disk one seek for each. */
   async #verify(signal: AbortSignal): Promise<void> {
-    const { view, logger } = this.#parts;
-    await warmView({ path: view.path, logger, signal });
+    const isReadable = await this.warm(signal);
     signal.throwIfAborted();
-    await view.check(signal);
+    if (isReadable) await this.#parts.view.check(signal);
+  }
+
+  /** Preloads the view. If the disk cannot read it, the view counts as damaged and the result is false. */
+  async warm(signal: AbortSignal): Promise<boolean> {
+    const { view, logger } = this.#parts;
+    const { path, generation, usedBytes } = view;
+    let isReadable = true;
+    const onDeviceError = (reason: string): void => {
+      if (generation !== view.generation) return;
+      isReadable = false;
+      view.markUnreadable(`The disk cannot read ${path} (${reason})`);
+    };
+    await warmView({ path, usedBytes, logger, signal, onDeviceError });
+    return isReadable;
   }
 
   /** Runs until `signal` fires. */
@@ -141,6 +154,9 @@ interface WarmingOptions {
   readonly signal: AbortSignal;
   readonly files?: Pick<Files, 'open'>;
   readonly freeBytes?: () => number;
+  /** Leaves out the space that is reserved behind these bytes. */
+  readonly usedBytes?: number;
+  readonly onDeviceError?: (reason: string) => void;
 }
 
 /**
@@ -148,31 +164,27 @@ interface WarmingOptions {
  *
  * A cold lookup waits for several disk reads in sequence, while reading the whole file takes seconds. The
  * file is not read if it is larger than three quarters of the free memory. Returns the bytes read. Never
- * rejects, because warming only improves speed.
+ * rejects.
  */
 export async function warmView(options: WarmingOptions): Promise<number> {
   const { path, logger, signal, files = systemFiles, freeBytes = freemem } = options;
-  let read = 0;
   try {
     const file = await files.open(path, 'read');
     try {
-      const size = await file.sizeBytes();
+      const size = Math.min(await file.sizeBytes(), options.usedBytes ?? Infinity);
       if (size > freeBytes() * SHARE_MAX) {
         logger.info('the metadata view does not fit into memory: the first reads are slower', {
           bytes: size,
         });
         return 0;
       }
-      const piece = Buffer.allocUnsafeSlow(PIECE_BYTES);
-      // Reads backwards to avoid read-ahead. Linux caches read-ahead data in pages of up to 2 MiB, and each
-      // later 4 KiB write would pay for a whole one.
-      for (let at = size - (size % PIECE_BYTES); at >= 0 && !signal.aborted; at -= PIECE_BYTES)
-        read += await file.pread(piece, at);
+      return await readMappedFile(file, size, { isBackwards: true, isWanted: () => !signal.aborted });
     } finally {
       await file.close();
     }
   } catch (error) {
     logger.warn('failed to preload the metadata view into the page cache', { reason: messageOf(error) });
+    if (isDeviceError(error)) options.onDeviceError?.(messageOf(error));
+    return 0;
   }
-  return read;
 }

@@ -133,9 +133,10 @@ export class View {
   }
 
   /** Opens the view. A file that cannot be opened is moved aside, and an empty view takes its place. */
-  static async open({ directory, clock, logger, spaceAccounts }: ViewDirectoryOptions): Promise<View> {
+  static async open(options: ViewDirectoryOptions): Promise<View> {
+    const { directory, clock, logger, spaceAccounts } = options;
     const place = { directory, clock, logger, spaceAccounts };
-    return new View(await openViewStore(place), place);
+    return new View(await openViewStore(options), place);
   }
 
   get position(): TailPosition {
@@ -224,6 +225,11 @@ export class View {
     this.corruption ??= reason;
     if (!isContained) this.#hiddenDamage ??= reason;
     this.onTrustChange?.();
+  }
+
+  /** The disk cannot read a part of the file. Any lookup could meet it, and would end the process. */
+  markUnreadable(reason: string): void {
+    this.#report({ reason, isContained: false });
   }
 
   /** Reads the whole file and recomputes its digests. Afterwards `damage` says what was found. */

@@ -15,6 +15,7 @@ import type { RollbackPlan } from '../../metadata/recovery/rollback-check.ts';
 import type { ViewTransport } from '../../metadata/recovery/view-transfer.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { ifExists, pathExists } from '../../base/platform/if-exists.ts';
+import { whyLockIsOnDisk } from '../../base/platform/lmdb-lock.ts';
 import { CARRIED_OVER } from '../../cluster/nats-server/single-server-store.ts';
 import type { FinishedRecovery } from '../../cluster/node-recovery/finish-recovery.ts';
 import type { MaintenanceState } from '../../objects/maintenance/maintenance-state.ts';
@@ -45,6 +46,8 @@ export interface MetadataPlan {
   readonly system: Bus | undefined;
   readonly lines: ViewTransport;
   readonly directory: string;
+  /** Whether the last process of the node ended by itself, and not by a crash. */
+  readonly followsCleanStop: boolean;
   /** Whether a disk of this node has shards, or may have some. */
   readonly holdsShards: boolean;
   readonly earlierData: () => Promise<string | undefined>;
@@ -65,6 +68,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
   const leases = leaseBucket(plan.bus.control, runtime);
   const plane = await openMetadata({
     viewReserveBytes: VIEW_RESERVE_BYTES,
+    followsCleanStop: plan.followsCleanStop,
     get restores() {
       return (restores = pathExists(restoreMarker));
     },
@@ -113,6 +117,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     metrics: runtime.metrics,
     spaceAccounts: runtime.spaceAccounts,
   });
+  warnOfLocksOnDisk(runtime.logger);
   if (restores) {
     await discardCarriedStreams(natsServer);
     await rm(restoreMarker, { force: true });
@@ -157,4 +162,13 @@ async function durabilityOf({ nats }: Config, logger: Logger): Promise<Durabilit
   if (nats.allowUnsafeSync) return 'unsafe';
   if (nats.urls.length === 0) return 'supervised';
   return (await syncsEveryWrite(nats, logger)) ? 'seen' : 'asserted';
+}
+
+function warnOfLocksOnDisk(logger: Logger): void {
+  const reason = whyLockIsOnDisk();
+  if (reason === undefined) return;
+  logger.warn(
+    'the lock files of LMDB are on the disks, so a full or failed file system can end the node: give it a writable tmpfs at /dev/shm',
+    { reason },
+  );
 }

@@ -67,11 +67,20 @@ function nodeRecordFile(directory: DataDirectory): string {
   return join(directory.path, 's3d.process.json');
 }
 
+/** The directories in which this process has found the record of one that had not released them. */
+const leftByCrash = new Set<string>();
+
+/** Whether the process before this one released the directory. Valid once the directory is claimed. */
+export function followsCleanStop(directory: DataDirectory): boolean {
+  return !leftByCrash.has(directory.path);
+}
+
 /** Creates the directory when it is missing and claims it for this process. */
 export async function claimDataDirectory(directory: DataDirectory): Promise<void> {
   await ensurePrivateDirectory(directory.path);
   await requireUnused(directory);
   requireMetadataMounted(directory.path);
+  if (pathExists(nodeRecordFile(directory))) leftByCrash.add(directory.path);
   await writeRecord(nodeRecordFile(directory), process.pid);
 }
 

@@ -9,7 +9,8 @@
 //   1. The store is handed out only while the disk is ok or read-only. Its index is memory-mapped, so a
 //      lookup on a hung disk could block the event loop, and one on a dead disk could end the process.
 //   2. Every call that passed through `guard` is rejected when the disk hangs or fails.
-//   3. A single error fails no disk. It starts a probe, and the probe decides.
+//   3. A single error fails no disk. It starts a probe, and the probe decides. A part of the index that
+//      cannot be read in two tries does fail the disk, until the index is rebuilt.
 //   4. Time counts towards a hang only while the event loop and the thread pool make progress, so a paused or
 //      overloaded process does not fail its disks.
 //   5. `use` and `lookUp` do not touch the index of a stalled disk, long before that disk counts as hung.
@@ -31,6 +32,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Files } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import type { Logger } from '../../base/platform/log.ts';
+import { ALWAYS_READ_BYTES } from '../../base/platform/mapped-file.ts';
 import {
   pressureOf,
   UNKNOWN_SPACE,
@@ -39,12 +41,12 @@ import {
   type SpaceAccounts,
 } from '../../base/platform/space-account.ts';
 import { Task } from '../../base/platform/task.ts';
+import { readIndex, type UnreadableIndex } from '../segments/index/read-index.ts';
 import type { DiskStore, StoreTotals } from '../segments/shard-store.ts';
 import type { SegmentStoreOptions } from '../segments/store-options.ts';
 import { DiskFiles } from './disk-files.ts';
 import { deviceOf, refusalOf, storeIdAt } from './disk-probe.ts';
 import type { DiskEntry, DiskOwner } from './disk-records.ts';
-import { cacheIndex } from './index-cache.ts';
 import { openDisk, type OpenedDisk } from './open-disk.ts';
 import { WriteAccess } from './write-access.ts';
 
@@ -89,6 +91,8 @@ export interface DiskParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly isAlone: () => boolean;
   /** The largest index that is kept in the page cache. */
   readonly cachedIndexBytesMax: () => number;
+  /** Whether the last process of the node ended by itself, and not by a crash. */
+  readonly followsCleanStop: boolean;
   /** The device of the data directory, which has a space reserve of its own. */
   readonly homeDevice: string;
   /** Whether a disk is held until its history has been checked (history/disk-histories.ts). */
@@ -128,6 +132,7 @@ export class Disk {
   /** With `shards`, it also lasts until the disk has more than that many, because no probe repeats it. */
   #refusal: { readonly text: string; readonly untilTick: number; shards: number | undefined } | undefined;
   #isNew = false;
+  #isFirstOpening = true;
   #tick = 0;
   #nextWriteProbeTick = 0;
   #nextOpenTick = 0;
@@ -356,15 +361,23 @@ export class Disk {
     if (this.#tick >= this.#nextCacheTick) void this.#cacheIndex();
   }
 
-  /** Never rejects. */
+  /**
+   * Keeps the index in the page cache, because a lookup on a hung disk would block the whole node. Never
+   * rejects.
+   */
   async #cacheIndex(): Promise<void> {
     const isWanted = (): boolean => this.store !== undefined && !this.isSlow && !this.#parts.isAlone();
     if (!isWanted()) return;
     this.#nextCacheTick = Infinity;
     const bytesMax = this.#parts.cachedIndexBytesMax();
-    await cacheIndex(this.#files, this.path, { bytesMax, isWanted }).catch((error: unknown) =>
-      this.#logger.warn('the index of a disk cannot be read ahead', { reason: messageOf(error) }),
-    );
+    const opened = this.#opened;
+    try {
+      const unreadable = await readIndex(this.#files, this.path, { bytesMax, isWanted });
+      if (unreadable !== undefined && opened === this.#opened)
+        this.#fail(this.#rebuildNotice(unreadable), REOPEN_TICKS);
+    } catch (error) {
+      this.#logger.warn('the index of a disk cannot be read ahead', { reason: messageOf(error) });
+    }
     this.#nextCacheTick = this.#tick + INDEX_CACHE_TICKS;
   }
 
@@ -388,7 +401,14 @@ export class Disk {
     this.#isNew = false;
     const own = { directory: this.path, files: this.#files, clock, logger: this.#logger };
     const options = { ...storeOptions, ...keys, ...own };
-    const plan = { entry: this.entry, owner, isNew, access: this.#access, options };
+    const readBytesMax = this.#isFirstOpening && this.#parts.followsCleanStop ? ALWAYS_READ_BYTES : Infinity;
+    this.#isFirstOpening = false;
+    const onRebuild = (index: UnreadableIndex): void => {
+      // The start of the node does not wait for a long rebuild if other disks can serve.
+      if (index.sizeBytes > ALWAYS_READ_BYTES && !this.#parts.isAlone())
+        this.#become('failed', this.#rebuildNotice(index));
+    };
+    const plan = { entry: this.entry, owner, isNew, access: this.#access, readBytesMax, onRebuild, options };
     const outcome = await openDisk(plan).catch((error: unknown) => {
       this.openError = error;
       throw error;
@@ -507,6 +527,10 @@ export class Disk {
     return isDeviceError(error)
       ? `${this.path} returns errors (${reason}). ${this.#replaceRemedy()}`
       : reason;
+  }
+
+  #rebuildNotice({ problem }: UnreadableIndex): string {
+    return `${problem}. The node rebuilds this index. ${this.#replaceRemedy()}`;
   }
 
   #replaceRemedy(): string {

@@ -12,7 +12,7 @@ import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
 import { errorOf, isDeviceError, messageOf } from '../../base/core/errors.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
-import type { DataDirectory } from '../data-directory/data-directory.ts';
+import { followsCleanStop, type DataDirectory } from '../data-directory/data-directory.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { createSystemFiles, POOL_THREADS, systemFiles, type Files } from '../../base/platform/files.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
@@ -132,6 +132,7 @@ export class NodeDisks {
     this.#diskParts = {
       ...{ owner, storeOptions, accounts, createFiles, clock, logger, tickMs, homeDevice, isAlone },
       checksHistory: plan.checksHistory === true,
+      followsCleanStop: followsCleanStop(plan.directory),
       cachedIndexBytesMax: () => (memoryLimitBytes() * INDEX_CACHE_FRACTION) / this.#all.length,
       threadsMax: (disk) => this.#threadsMax(disk),
       yieldsThreads: (disk) => this.#yieldsThreads(disk),

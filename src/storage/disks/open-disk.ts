@@ -1,7 +1,9 @@
 // Opens the store of one disk, after checking that the directory holds the store that the node expects.
 //
-// Invariant: nothing is written to a directory that lacks the expected store, unless the caller has decided
-// that it is a new disk.
+// Invariants:
+//   1. Nothing is written to a directory that lacks the expected store, unless the caller has decided that it
+//      is a new disk.
+//   2. An index in which a bad sector was found is never mapped, because a lookup could end the process.
 
 import { isDeepStrictEqual } from 'node:util';
 import { isDeviceError, isPredastoreError, messageOf } from '../../base/core/errors.ts';
@@ -10,6 +12,7 @@ import { SpaceReserve } from '../data-directory/space-reserve.ts';
 import { requireStartupSpace } from '../data-directory/startup-space.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { openLmdbTables } from '../segments/index/lmdb-tables.ts';
+import { readIndex, type UnreadableIndex } from '../segments/index/read-index.ts';
 import { rebuildIndex } from '../segments/index/rebuild-index.ts';
 import { openSegmentStore } from '../segments/segment-store.ts';
 import type { DiskStore } from '../segments/shard-store.ts';
@@ -26,6 +29,10 @@ export interface OpenPlan {
   /** Whether a store may be created in a directory that has none. */
   readonly isNew: boolean;
   readonly access: WriteAccess;
+  /** A larger index is opened without a search for bad sectors. */
+  readonly readBytesMax: number;
+  /** Called before an index with a bad sector is rebuilt. */
+  readonly onRebuild: (index: UnreadableIndex) => void;
   readonly options: SegmentStoreOptions & Pick<Runtime, 'clock' | 'logger'> & { readonly files: DiskFiles };
 }
 
@@ -47,6 +54,13 @@ export async function openDisk(plan: OpenPlan): Promise<OpenOutcome> {
   const problem = await whyMissing(plan);
   if (problem !== undefined) return { kind: 'missing', problem };
   const writeProblem = await plan.access.problem();
+  const unreadable = await readIndex(files, directory, { bytesMax: plan.readBytesMax });
+  if (unreadable !== undefined) {
+    if (writeProblem !== undefined)
+      return { kind: 'unusable', problem: `${unreadable.problem}. ${writeProblem}` };
+    plan.onRebuild(unreadable);
+    await rebuild(plan.options, 'cannot be read', unreadable.problem);
+  }
   if (writeProblem !== undefined) return openReadOnly(plan, writeProblem);
   try {
     return await openWritable(plan);
@@ -117,12 +131,14 @@ async function openOrRebuild(options: OpenPlan['options']): Promise<DiskStore> {
     return await openSegmentStore(options);
   } catch (error) {
     if (!isPredastoreError(error) || !['index-missing', 'store-rewound'].includes(error.code)) throw error;
-    const { logger } = options;
-    logger.error('the index of the shards is missing or outdated: rebuilding it from the sidecars', {
-      cause: error.message,
-    });
-    const report = await rebuildIndex({ openIndexTables: openLmdbTables, ...options });
-    logger.warn('the index was rebuilt', { ...report });
+    await rebuild(options, 'is missing or outdated', error.message);
     return openSegmentStore(options);
   }
+}
+
+async function rebuild(options: OpenPlan['options'], state: string, cause: string): Promise<void> {
+  const { logger } = options;
+  logger.error(`the index of the shards ${state}: rebuilding it from the sidecars`, { cause });
+  const report = await rebuildIndex({ openIndexTables: openLmdbTables, ...options });
+  logger.warn('the index was rebuilt', { ...report });
 }

@@ -12,6 +12,7 @@ import { isWorthTrimming } from './compaction/reclaim-policy.ts';
 import { SegmentLayout } from './compaction/segment-layout.ts';
 import { SegmentTrimmer } from './compaction/segment-trimmer.ts';
 import { isLocked } from './directory-lock.ts';
+import { readIndex } from './index/read-index.ts';
 import { holdsSegments, INDEX_DIRECTORY } from './store-directory.ts';
 import type { SegmentStoreOptions } from './store-options.ts';
 import { openStoreParts, type StoreParts } from './store-parts.ts';
@@ -25,6 +26,8 @@ export async function trimClosedStore(
     (await files.statfs(directory)).availableBytes >= AMPLE_STARTUP_SPACE_BYTES;
   try {
     if ((await hasRoom()) || !(await holdsSegments(files, directory))) return;
+    // The opening of the disk reports such an index.
+    if ((await readIndex(files, directory)) !== undefined) return;
     const parts = await openStoreParts({ ...options, isReadOnly: true });
     try {
       if (!(await isLocked(parts.index, files, directory))) await trimUntil(parts, hasRoom);

@@ -48,7 +48,7 @@ test('kill -9 during the takeover loses nothing, and leaves nothing behind', asy
           partBytes: 5,
           deleteMarkers: 0,
         },
-        files: ['view-10.lmdb', 'view-10.lmdb-lock'],
+        files: ['view-10.lmdb'],
       });
     } finally {
       await rm(directory, { recursive: true });

@@ -147,7 +147,7 @@ test('after an earlier version ran again, the view that is further along the str
   await downgradeView(directory);
   await openWith({ 'records.lmdb': 'v6' });
   expect(JSON.parse(view.recordAt(CAT).record).size).toBe(9);
-  expect((await readdir(directory)).sort()).toEqual(['view-10.lmdb', 'view-10.lmdb-lock']);
+  expect((await readdir(directory)).sort()).toEqual(['view-10.lmdb']);
 });
 
 test('the warning that a downgrade is impossible comes only before a view is taken over', async () => {
@@ -156,9 +156,7 @@ test('the warning that a downgrade is impossible comes only before a view is tak
   await openWith({ 'metadata.lmdb': 'v5' }, logger);
   await view.close();
   await openWith({}, logger);
-  expect(said).toEqual([
-    [expect.stringContaining('cannot read the result'), ['metadata.lmdb', 'metadata.lmdb-lock']],
-  ]);
+  expect(said).toEqual([[expect.stringContaining('cannot read the result'), ['metadata.lmdb']]]);
 });
 
 test('the view of a later version is named, and neither read nor touched', async () => {
@@ -202,7 +200,6 @@ test('a view that cannot be read is kept beside the one that is rebuilt', async 
   expect((await readdir(directory)).sort()).toEqual([
     expect.stringMatching(/^damaged-\d+-view-10\.lmdb$/),
     'view-10.lmdb',
-    'view-10.lmdb-lock',
   ]);
 });
 
@@ -213,7 +210,7 @@ describe('a fetch', () => {
     await view.close();
     await openWith({});
     expect(view.recordAt(CAT)).toBeDefined();
-    expect((await readdir(directory)).sort()).toEqual(['view-10.lmdb', 'view-10.lmdb-lock']);
+    expect((await readdir(directory)).sort()).toEqual(['view-10.lmdb']);
   }
 
   test('that was killed halfway leaves the view as it was, also one of an earlier version', async () => {

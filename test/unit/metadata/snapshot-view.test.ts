@@ -98,7 +98,7 @@ describe('a view', () => {
     await view.close();
     await open();
     expect((await read(1, 'a/cat.jpg')).record.size).toBe(5);
-    expect((await readdir(directory)).sort()).toEqual(['view-10.lmdb', 'view-10.lmdb-lock']);
+    expect((await readdir(directory)).sort()).toEqual(['view-10.lmdb']);
   });
 
   test('of format 9 is accepted from another node', async () => {

@@ -4,6 +4,7 @@
 
 import { open, type Database, type RangeOptions, type RootDatabase } from 'lmdb';
 import { FREE_PAGE_CACHE_OPTIONS, lmdbCommit } from '../../../base/platform/lmdb-commit.ts';
+import { openWithLockInMemory } from '../../../base/platform/lmdb-lock.ts';
 import { settled } from '../../../base/platform/task.ts';
 import { diskError } from '../disk-errors.ts';
 import type { IndexTable, IndexTableRow, IndexTables } from './index-tables.ts';
@@ -93,9 +94,7 @@ export function openLmdbTablesReadOnly(directory: string): IndexTables {
 }
 
 function openTables(directory: string, readOnly: boolean): IndexTables {
-  const root = open<Buffer, Buffer>({
-    path: directory,
-    noSubdir: false,
+  const options = {
     keyEncoding: 'binary',
     encoding: 'binary',
     maxDbs: 8,
@@ -107,7 +106,10 @@ function openTables(directory: string, readOnly: boolean): IndexTables {
     eventTurnBatching: false,
     readOnly,
     ...FREE_PAGE_CACHE_OPTIONS,
-  });
+  } as const;
+  const root = openWithLockInMemory({ path: directory, noSubdir: false, readOnly }, (location) =>
+    open<Buffer, Buffer>({ ...options, ...location }),
+  );
   return new LmdbTables(root);
 }
 

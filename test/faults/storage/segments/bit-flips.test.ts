@@ -44,7 +44,7 @@ async function writeTemplate(running, template) {
   }
   await cp(running, template, { recursive: true });
   await shards.close();
-  await rm(join(template, 'index/lock.mdb'));
+  await rm(join(template, 'index/lock.mdb'), { force: true });
   await writeFile(join(template, 'manifest.json'), JSON.stringify(manifest));
 }
 

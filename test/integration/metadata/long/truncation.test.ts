@@ -156,7 +156,7 @@ test('a node with an empty disk gets the view of another one', async () => {
   const three = await open(3);
   expect((await three.plane.objects.get(at('for the new one'))).record).toEqual(record);
   expect(await keysOf(three.plane, 'old', { prefix: 'for' })).toEqual(['for the new one']);
-  expect((await readdir(three.directory)).sort()).toEqual(['view-10.lmdb', 'view-10.lmdb-lock']);
+  expect((await readdir(three.directory)).sort()).toEqual(['view-10.lmdb']);
   // Away for long, and given up: forgotten as a member is the same.
   await planes.close(three);
   await one.plane.members.forget(nodeId(3));

@@ -9,6 +9,7 @@
 import { createHash } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import { open, type Database, type RootDatabase } from 'lmdb';
+import { openWithLockInMemory } from '../../../../base/platform/lmdb-lock.ts';
 import { NULL_VERSION } from '../../../../base/core/ids.ts';
 import { systemClock } from '../../../../base/platform/clock.ts';
 import { settled } from '../../../../base/platform/task.ts';
@@ -125,7 +126,9 @@ export class Journal {
 
   static async open(directory: string): Promise<Journal> {
     await mkdir(directory, { recursive: true, mode: 0o700 });
-    const root = open({ path: directory, maxDbs: 9, noSubdir: false });
+    const root = openWithLockInMemory({ path: directory, noSubdir: false }, (location) =>
+      open({ ...location, maxDbs: 9 }),
+    );
     const journal = new Journal(root, directory);
     await journal.#about.put(RUN, journal.#run);
     await journal.#failed.clearAsync();

@@ -1,9 +1,11 @@
 // A disk that is unmounted, returns errors, hangs or turns read-only costs only its own shards.
 
-import { cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { readdirSync, statSync } from 'node:fs';
+import { cp, mkdir, readdir, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { systemClock } from '../../../../../src/base/platform/clock.ts';
+import { claimDataDirectory } from '../../../../../src/storage/data-directory/data-directory.ts';
 import { mayHoldShards, requireKeyOfDisks } from '../../../../../src/storage/disks/stored-disks.ts';
 import { DiskNode, systemError, WRITES } from '../../../../support/disk-node.ts';
 import { bytesOf, keyOf, load, MASTER_KEY, openStore, store } from '../../../../support/segment-stores.ts';
@@ -292,6 +294,69 @@ test('the indexes of several disks are read into the page cache', async () => {
   await node.start(2);
   await until(() => Promise.resolve(isRead));
   expect(node.states).toEqual(['active', 'active']);
+});
+
+/** Makes the current index of a disk unreadable. A rebuilt one is another file, and can be read. */
+async function breakIndex(disk: number, sizeBytes?: number): Promise<void> {
+  const file = join(node.path(disk), 'index/data.mdb');
+  if (sizeBytes !== undefined) await truncate(file, sizeBytes);
+  const { ino } = statSync(file);
+  node.hooks.set(node.path(disk), (operation, path) => {
+    if (operation === 'pread' && path === file && statSync(file).ino === ino) throw systemError('EIO');
+    return undefined;
+  });
+}
+
+const wasRebuilt = (disk: number) =>
+  readdirSync(node.path(disk)).some((name) => name.startsWith('index.old'));
+
+test.each([1, 2])(
+  'an index with a bad sector is rebuilt at the start of a node with %i disks',
+  async (disks) => {
+    await node.start(disks);
+    await Promise.all(KEYS.map((key) => store(node.store, key, 300)));
+    await node.restart(() => breakIndex(disks));
+    expect([wasRebuilt(disks), node.states.at(-1)]).toEqual([true, 'active']);
+    await expectReadable(KEYS);
+  },
+);
+
+test('a large index is searched for bad sectors only after a crash, and the start does not wait for its rebuild', async () => {
+  await node.start();
+  await node.restart(() => breakIndex(1, 65 * 2 ** 20));
+  expect(wasRebuilt(1)).toBe(false);
+  node.heal(1);
+  await node.add(2);
+  await Promise.all(KEYS.map((key) => store(node.store, key, 300)));
+  await node.restart(async () => {
+    await breakIndex(1);
+    // The second claim finds the record that the first has not released.
+    for (const _ of [1, 2]) await claimDataDirectory(node.directory);
+  });
+  await node.untilStates('active', 'active');
+  expect([wasRebuilt(1), node.status.disks[0]?.problem]).toEqual([true, undefined]);
+  await expectReadable(KEYS);
+});
+
+test('a bad sector that appears in an index fails the disk until the index is rebuilt', async () => {
+  await fillTwo();
+  await breakIndex(2);
+  await until(() => Promise.resolve(node.events.at(-1) === 'disk 2 returned'), 60_000);
+  expect([node.events.at(-2), wasRebuilt(2)]).toEqual(['disk 2 failed', true]);
+  await expectReadable(KEYS);
+});
+
+test('a read-only disk whose index has a bad sector fails, and is named', async () => {
+  await fillTwo();
+  await node.restart(async () => {
+    node.hooks.set(node.path(2), (operation, path) => {
+      if (operation === 'pread' && path.endsWith('data.mdb')) throw systemError('EIO');
+      if (WRITES.includes(operation)) throw systemError('EROFS');
+      return undefined;
+    });
+  });
+  const problem = expect.stringContaining(`${node.path(2)}/index/data.mdb cannot be read`);
+  expect(node.status.disks).toMatchObject([{ state: 'active' }, { state: 'failed', problem }]);
 });
 
 test('a paused process does not fail a disk that has an operation running', async () => {

@@ -1,0 +1,41 @@
+// Reads the file of an index without its memory map, to find bad sectors and to fill the page cache.
+
+import { join } from 'node:path';
+import { isDeviceError, messageOf } from '../../../base/core/errors.ts';
+import type { Files } from '../../../base/platform/files.ts';
+import { ifExists } from '../../../base/platform/if-exists.ts';
+import { readMappedFile } from '../../../base/platform/mapped-file.ts';
+import { INDEX_DIRECTORY } from '../store-directory.ts';
+
+export interface UnreadableIndex {
+  /** A clause that names the file. */
+  readonly problem: string;
+  readonly sizeBytes: number;
+}
+
+/**
+ * Resolves with undefined unless the disk fails to read a part. Reads nothing of an index that is larger than
+ * `bytesMax`, and ends early once `isWanted` is false.
+ */
+export async function readIndex(
+  files: Files,
+  directory: string,
+  { bytesMax = Infinity, isWanted }: { readonly bytesMax?: number; readonly isWanted?: () => boolean } = {},
+): Promise<UnreadableIndex | undefined> {
+  const path = join(directory, INDEX_DIRECTORY, 'data.mdb');
+  const file = await ifExists(files.open(path, 'read'));
+  if (file === undefined) return undefined;
+  try {
+    const sizeBytes = await file.sizeBytes();
+    if (sizeBytes > bytesMax) return undefined;
+    return await readMappedFile(file, sizeBytes, { isWanted }).then(
+      () => undefined,
+      (error: unknown) => {
+        if (!isDeviceError(error)) throw error;
+        return { problem: `${path} cannot be read (${messageOf(error)})`, sizeBytes };
+      },
+    );
+  } finally {
+    await file.close();
+  }
+}

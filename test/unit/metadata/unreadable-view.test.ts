@@ -1,0 +1,61 @@
+// A view with a bad sector is found by ordinary reads, before a lookup in its memory map ends the process.
+
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { systemFiles } from '../../../src/base/platform/files.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { ViewMaintenance } from '../../../src/metadata/view/view-maintenance.ts';
+import { View } from '../../../src/metadata/view/view.ts';
+import { TestClock } from '../../support/test-clock.ts';
+
+const BAD_OFFSET = 3 * 4096;
+let place;
+let view;
+
+beforeEach(async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'unreadable-'));
+  place = { directory, clock: new TestClock(), logger: silentLogger, followsCleanStop: true };
+  view = await View.open(place);
+  await view.adopt('stream');
+});
+
+afterEach(async () => {
+  jest.restoreAllMocks();
+  await view.close();
+  rmSync(place.directory, { recursive: true });
+});
+
+function failReads(times) {
+  const open = systemFiles.open.bind(systemFiles);
+  jest.spyOn(systemFiles, 'open').mockImplementation(async (path, mode) => {
+    const file = await open(path, mode);
+    const pread = file.pread.bind(file);
+    file.pread = async (into, at) => {
+      if (at <= BAD_OFFSET && BAD_OFFSET < at + into.length && times-- > 0)
+        throw Object.assign(new Error('EIO: injected'), { code: 'EIO' });
+      return pread(into, at);
+    };
+    return file;
+  });
+}
+
+test.each([
+  ['a bad sector moves the view aside', Infinity, '', 1],
+  ['a single error does not', 1, 'stream', 0],
+])('at the start, %s', async (_, times, stream, aside) => {
+  await view.close();
+  failReads(times);
+  view = await View.open(place);
+  const damaged = readdirSync(place.directory).filter((name) => name.startsWith('damaged-'));
+  expect([view.stream, damaged.length]).toEqual([stream, aside]);
+});
+
+test('the daily check marks a view with a bad sector as unusable, and visits no page', async () => {
+  const visit = jest.spyOn(view, 'check');
+  failReads(Infinity);
+  await new ViewMaintenance({ ...place, view }).check(new AbortController().signal);
+  expect(view.unusable).toContain(`The disk cannot read ${view.path}`);
+  expect(visit).not.toHaveBeenCalled();
+});
