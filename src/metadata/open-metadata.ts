@@ -48,7 +48,7 @@ export interface MetadataOptions
     Pick<Runtime, 'spaceAccounts'>,
     Pick<TruncationOptions, 'keepForStragglers' | 'publishedSequence'>,
     Pick<ServerDisksOptions, 'members'>,
-    Pick<ViewDirectoryOptions, 'followsCleanStop'>,
+    Pick<ViewDirectoryOptions, 'followsCleanStop' | 'restoreView'>,
     Pick<ViewMaintenanceParts, 'viewReserveBytes'> {
   /** A connection to the system account of the same servers; absent if none is configured. */
   readonly system?: BusConnection;

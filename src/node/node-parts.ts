@@ -4,6 +4,7 @@
 import { checkClusterKey } from './check-cluster-key.ts';
 import type { Bus } from '../net/bus/connection.ts';
 import { natsNodes, storageNodes, type StorageNode } from '../contracts/config/config.ts';
+import { viewFromMirror } from '../cluster/disks/mirror/replace-view.ts';
 import { present } from '../base/core/assert.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import { startEnrollment } from '../cluster/enrollment/server/start-enrollment.ts';
@@ -343,20 +344,18 @@ export class NodeParts {
     );
     const maintenanceState = await MaintenanceState.open(this.#directory.maintenanceFile, runtime.logger);
     this.#maintenanceState = maintenanceState;
-    const history = { rollback, earlierData, maintenanceState, recovery: this.#recovery };
+    const opening = {
+      followsCleanStop: followsCleanStop(this.#directory),
+      // In a cluster, another node supplies the view.
+      restoreView:
+        storageNodes(config).length === 1
+          ? viewFromMirror.bind(undefined, this.#directory, clusterKey)
+          : undefined,
+    };
+    const history = { rollback, earlierData, maintenanceState, recovery: this.#recovery, opening };
     const metadata = await this.#parts.start(
       'metadata',
-      () =>
-        startMetadata(
-          {
-            ...plan,
-            ...history,
-            natsServer: nats,
-            lines: this.#viewTransport,
-            followsCleanStop: followsCleanStop(this.#directory),
-          },
-          runtime,
-        ),
+      () => startMetadata({ ...plan, ...history, natsServer: nats, lines: this.#viewTransport }, runtime),
       (plane) => plane.close(),
     );
     const links = { connection: bus.control, system: system?.control, participant: this.#role.participant };

@@ -2,8 +2,8 @@
 // failed file system answers such a write with SIGBUS.
 //
 // LMDB derives the name of the lock from that of the data file, so it is opened through two symbolic links
-// that exist only during the call. The directory of the data gets no link, so a copy, an archive or an earlier
-// release sees ordinary files.
+// that exist only during the call. The directory of the data gets no link, so a copy, an archive or an
+// earlier release sees ordinary files.
 //
 // Invariants:
 //   1. A lock is named after the device and the inode of its data file. Processes that see the same /dev/shm

@@ -15,7 +15,7 @@ import { systemFiles } from '../../base/platform/files.ts';
 import { ALWAYS_READ_BYTES } from '../../base/platform/mapped-file.ts';
 import { spaceAccountsOf, type SpaceAccount } from '../../base/platform/space-account.ts';
 import { convertView, legacyStateOf } from './legacy-view.ts';
-import { canBeOpened, VIEW_FILE, VIEW_VERSION } from './view-file.ts';
+import { canBeOpened, UnreadableViewError, VIEW_FILE, VIEW_VERSION } from './view-file.ts';
 import { isViewCorruption, ViewCorruptionError } from '../rows/view-rows.ts';
 import { BLANK_STATE, type ViewState } from '../rows/view-state.ts';
 import { ViewStore } from '../rows/view-store.ts';
@@ -32,12 +32,15 @@ const EARLIER_FILES = [
 ] as const;
 /** A view that is being fetched, converted or created, also by an earlier version. It may be incomplete. */
 const TEMPORARY = /^(?:metadata|records)\.fetch(?:ed|ing)-[0-9]+\.lmdb(?:-lock)?$/;
+const RESTORED_DIRECTORY = 'restored';
 const REPLACED_FILE = 'replaced.lmdb';
 
 export interface ViewDirectoryOptions extends Pick<Runtime, 'clock' | 'logger' | 'spaceAccounts'> {
   readonly directory: string;
   /** A large view is then opened without a search for bad sectors. Default false. */
   readonly followsCleanStop?: boolean;
+  /** Writes a replacement for a view with a bad sector into a new directory. False if it has none. */
+  readonly restoreView?: ((place: ViewDirectoryOptions) => Promise<boolean>) | undefined;
 }
 
 /** The account of the file system that holds the view. */
@@ -96,7 +99,7 @@ export async function keepReplaced({ directory, logger }: ViewDirectoryOptions):
   logger.warn('Kept the metadata view that is being replaced', { path });
 }
 
-/** Undefined if there is no file, or if it was damaged and has been moved aside. */
+/** Undefined if there is no file, or if it was damaged and has been moved aside without a replacement. */
 async function openCurrent(place: ViewDirectoryOptions): Promise<ViewStore | undefined> {
   const path = join(place.directory, VIEW_FILE);
   if (!pathExists(path)) return undefined;
@@ -107,9 +110,29 @@ async function openCurrent(place: ViewDirectoryOptions): Promise<ViewStore | und
   } catch (error) {
     // A full disk or a lack of file descriptors says nothing against the file.
     if (!isViewCorruption(error)) throw error;
+    if (error instanceof UnreadableViewError) return replaceUnreadable(place, error.message);
     await setAside(place, VIEW_FILE, messageOf(error));
     return undefined;
   }
+}
+
+/** The view stays until its replacement is complete, so the start after a crash tries again. */
+async function replaceUnreadable(
+  place: ViewDirectoryOptions,
+  reason: string,
+): Promise<ViewStore | undefined> {
+  const { clock, logger, spaceAccounts } = place;
+  const [directory, path] = [join(place.directory, RESTORED_DIRECTORY), join(place.directory, VIEW_FILE)];
+  await rm(directory, { recursive: true, force: true });
+  try {
+    const isRestored = await place.restoreView?.({ directory, clock, logger, spaceAccounts });
+    await setAside(place, VIEW_FILE, reason);
+    if (isRestored !== true) return undefined;
+    await moveInto(place, join(directory, VIEW_FILE), path);
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
+  return ViewStore.open(path);
 }
 
 /**

@@ -37,6 +37,9 @@ const PAGE_SIZE_AT = MAGIC_AT + 24;
 const LAST_PAGE_AT = MAGIC_AT + 24 + 96;
 const TRANSACTION_AT = LAST_PAGE_AT + 8;
 
+/** The view has a bad sector. */
+export class UnreadableViewError extends ViewCorruptionError {}
+
 interface Meta {
   readonly transaction: bigint;
   readonly bytes: bigint;
@@ -45,7 +48,7 @@ interface Meta {
 /**
  * Returns true for a file that LMDB can open safely, an empty file or a missing one. A harmlessly short file
  * is extended with zeros, because reading past its end would kill the process. If those pages held data,
- * reading them is then an ordinary error. Rejects with ViewCorruptionError if the disk cannot read a page in
+ * reading them is then an ordinary error. Rejects with UnreadableViewError if the disk cannot read a page in
  * use, which is not tested for a view above `readBytesMax`.
  */
 export async function canBeOpened(path: string, readBytesMax = Infinity): Promise<boolean> {
@@ -71,7 +74,7 @@ async function requireReadable(file: OpenFile, path: string, bytes: number): Pro
     await readMappedFile(file, bytes, { isBackwards: true });
   } catch (error) {
     if (!isDeviceError(error)) throw error;
-    throw new ViewCorruptionError(`The disk cannot read ${path} (${messageOf(error)}). The file`);
+    throw new UnreadableViewError(`The disk cannot read ${path} (${messageOf(error)}). The file`);
   }
 }
 

@@ -9,7 +9,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import { VIEW_RESERVE_BYTES } from '../../base/core/limits.ts';
 import { leaseBucket, publishedSequence, resumePublisherAt } from '../../cluster/election/leader-lease.ts';
 import type { Durability, MetadataPlane } from '../../metadata/metadata-store.ts';
-import { openMetadata } from '../../metadata/open-metadata.ts';
+import { openMetadata, type MetadataOptions } from '../../metadata/open-metadata.ts';
 import type { Peer } from '../../metadata/open-streams.ts';
 import type { RollbackPlan } from '../../metadata/recovery/rollback-check.ts';
 import type { ViewTransport } from '../../metadata/recovery/view-transfer.ts';
@@ -46,8 +46,7 @@ export interface MetadataPlan {
   readonly system: Bus | undefined;
   readonly lines: ViewTransport;
   readonly directory: string;
-  /** Whether the last process of the node ended by itself, and not by a crash. */
-  readonly followsCleanStop: boolean;
+  readonly opening: Pick<MetadataOptions, 'followsCleanStop' | 'restoreView'>;
   /** Whether a disk of this node has shards, or may have some. */
   readonly holdsShards: boolean;
   readonly earlierData: () => Promise<string | undefined>;
@@ -68,7 +67,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
   const leases = leaseBucket(plan.bus.control, runtime);
   const plane = await openMetadata({
     viewReserveBytes: VIEW_RESERVE_BYTES,
-    followsCleanStop: plan.followsCleanStop,
+    ...plan.opening,
     get restores() {
       return (restores = pathExists(restoreMarker));
     },

@@ -52,6 +52,20 @@ test.each([
   expect([view.stream, damaged.length]).toEqual([stream, aside]);
 });
 
+test('a restored view takes the place of one with a bad sector', async () => {
+  await view.close();
+  failReads(2);
+  const restoreView = async (inside) => {
+    const restored = await View.open(inside);
+    await restored.adopt('restored');
+    await restored.close();
+    return true;
+  };
+  view = await View.open({ ...place, restoreView });
+  expect(view.stream).toBe('restored');
+  expect(readdirSync(place.directory).sort()).toEqual([expect.stringMatching(/^damaged-/), 'view-10.lmdb']);
+});
+
 test('the daily check marks a view with a bad sector as unusable, and visits no page', async () => {
   const visit = jest.spyOn(view, 'check');
   failReads(Infinity);

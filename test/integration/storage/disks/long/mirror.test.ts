@@ -4,12 +4,18 @@ import { existsSync } from 'node:fs';
 import { cp, open, readdir, readFile, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { nodeKeyIn, readDescription } from '../../../../../src/cluster/disks/history/disk-description.ts';
+import {
+  nodeKeyIn,
+  readDescription,
+  writeDescription,
+} from '../../../../../src/cluster/disks/history/disk-description.ts';
 import { MirrorAppender } from '../../../../../src/cluster/disks/mirror/mirror-format.ts';
+import { viewFromMirror } from '../../../../../src/cluster/disks/mirror/replace-view.ts';
 import { inspectMirror, restoreMirror } from '../../../../../src/cluster/disks/mirror/restore-mirror.ts';
 import { ViewExport } from '../../../../../src/metadata/recovery/view-export.ts';
 import { View } from '../../../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../../../src/base/platform/clock.ts';
+import { systemFiles } from '../../../../../src/base/platform/files.ts';
 import { silentLogger } from '../../../../../src/base/platform/log.ts';
 import { SpaceAccount } from '../../../../../src/base/platform/space-account.ts';
 import { CLUSTER_KEY, DescribedNode, NODE_KEY } from '../../../../support/described-node.ts';
@@ -53,6 +59,28 @@ async function change(round) {
   await snapshots.create((number) => ({ v: 1, number, account: '111122223333', created, buckets }));
   await objects.remove(at(`gone ${round}`), 'request', 'any');
 }
+
+test('a mirror replaces a view by itself only if all disks are there and have the same history', async () => {
+  await one.start(2);
+  await one.untilMirrors('current');
+  await change(1);
+  await untilMirrored();
+  await one.stop();
+  const { node } = one;
+  const directory = join(node.base, 'restored');
+  const replace = () => viewFromMirror(node.directory, CLUSTER_KEY, { ...PLACE, directory });
+  const description = await readDescription(node.path(2));
+  for (const other of [{ held: 'a reason' }, { positionMs: 1 }, { stream: 'another' }]) {
+    await writeDescription(systemFiles, node.path(1), { ...description, ...other });
+    expect(await replace()).toBe(false);
+  }
+  await writeDescription(systemFiles, node.path(1), description);
+  await node.unmount(1);
+  expect(await replace()).toBe(false);
+  await node.mount(1);
+  expect(await replace()).toBe(true);
+  expect((await contentOf(directory)).records).toEqual((await contentOf(node.directory.view)).records);
+});
 
 test('a mirror that was never closed restores the same view, and a new stream continues it', async () => {
   await one.start(2);
