@@ -9,7 +9,7 @@ import type { OpenFile } from './files.ts';
 export const ALWAYS_READ_BYTES = 64 * 1024 * 1024;
 const PIECE_BYTES = 1024 * 1024;
 
-export interface ReadPlan {
+interface ReadPlan {
   /** The read ends early once this is false. */
   readonly isWanted?: (() => boolean) | undefined;
   /**
