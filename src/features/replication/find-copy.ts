@@ -120,9 +120,15 @@ async function isUpToDate(parts: Pick<CopyParts, 'metadata'>, version: Addressed
   const served = await remote.send({ method: 'HEAD', key });
   if (isDenied(served)) return false;
   if (record.deleteMarker === true && served.kind === 'refused') return true;
-  if (isCopyOf(served, record, arns)) return true;
+  if (isCopyOf(served, record, arns)) return !mayBeUnrecordedCopy(served, version);
   if (isEmpty(served) || (await originalOf(parts, version, served)) !== undefined) return false;
   return mayBeNewer(served, record);
+}
+
+/** The reply to a repeated copy may have been lost. That copy would get no later change. */
+function mayBeUnrecordedCopy(served: SiteAnswer, { copy, destination }: AddressedVersion): boolean {
+  const hasId = copy?.state === 'PENDING' && copy.version !== '' && destination.isUnversioned !== true;
+  return hasId && served.headers?.[VERSION_HEADER] !== copy.version;
 }
 
 /** The store does not tell what it has. AWS also answers so for a missing key, without s3:ListBucket. */

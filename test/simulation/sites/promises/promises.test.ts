@@ -17,6 +17,7 @@ const RARE_SEEDS = [
   20206, // A shortened retention ends before it reaches another store.
   21183, // A refill from a bucket whose ACLs are disabled meets the original.
   30401, // An origin is restored just after it has sent a version with a later lock.
+  40033, // The reply to a second copy at another store is lost.
 ];
 const drawn = Array.from({ length: count }, (_, index) => first + index);
 const seeds = only === undefined ? [...drawn, ...RARE_SEEDS] : [only];
