@@ -182,6 +182,8 @@ class Download implements OutgoingBody {
 
   readonly windowBytes = (isClientFast = false): number => {
     if (this.#source?.readsAhead !== true) return CELL_BYTES;
+    // Both windows at once: the header leaves with the first one, and a crash after that cuts the reply.
+    if (this.lengthBytes <= 2 * SEND_WINDOW_BYTES) return 2 * SEND_WINDOW_BYTES;
     if (!isClientFast) return SEND_WINDOW_BYTES;
     const { reservation } = this.#parts;
     const bytes = largeWindowsBytes(this.lengthBytes);

@@ -22,6 +22,8 @@ export interface GuestEvent {
   readonly isTrouble?: true;
   /** Default: a machine that does not lead the metadata, if there is one. */
   readonly isOnLeader?: true;
+  /** It ends the process without warning, which can cut the body of a large read. */
+  readonly mayCutReads?: boolean;
   /** It may cost the node, so it runs only if `--only` names it. */
   readonly needsOwnRun?: true;
   happen(site: GuestSite, machine: Machine): Promise<unknown>;
@@ -38,6 +40,7 @@ function signalled(name: 's3d' | 'nats-server', signal: NodeJS.Signals): GuestEv
   const pidOn = (machine: Machine) => machine.processes(name === 's3d' ? undefined : name)[0];
   return {
     limitMs: UNPLANNED_MS,
+    mayCutReads: name === 's3d',
     async happen(site, machine) {
       const pid = pidOn(machine);
       process.kill(pid, signal);

@@ -20,6 +20,8 @@ export interface GuestReport {
   readonly calls: number;
   readonly longestMs: number;
   readonly failures: readonly string[];
+  /** The size of each read whose body broke off. These are not among the failures. */
+  readonly cutBytes: readonly number[];
 }
 
 export class GuestSite {

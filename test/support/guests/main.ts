@@ -14,6 +14,8 @@ import { checkPorts } from './port-checks.ts';
 
 /** The chunks that the guest overwrites keep their space for ten minutes. */
 const DISK_MIB = 12 * 1024;
+/** Such a body travels together with its header, so not even a crash cuts it. */
+const SMALL_READ_BYTES = 4096;
 
 const { values: options } = parseArgs({
   options: {
@@ -81,6 +83,12 @@ async function measure(site: GuestSite, name: string): Promise<void> {
   tell(
     `${name}, ${reports.length} times: ${failures.length} of ${calls} calls failed. Longest wait: ${times}`,
   );
+  const cut = reports.flatMap((report) => report.cutBytes);
+  for (const bytes of new Set(cut)) {
+    const line = `${name}: ${cut.filter((one) => one === bytes).length} reads of ${bytes / 1024} KiB were cut`;
+    tell(line);
+    if (event.mayCutReads !== true || bytes === SMALL_READ_BYTES) problems.push(line);
+  }
   if (failures.length > 0) problems.push(`${name}: ${failures[0]}`);
   if (waits.at(-1) > event.limitMs) problems.push(`${name}: a call waited for ${waits.at(-1)} ms`);
 }

@@ -41,10 +41,10 @@ export async function checkPorts(site: GuestSite, machine: Machine): Promise<voi
   await whileChanged(ENVIRONMENT, 'PREDASTORE_LOG_LEVEL=none-such', untilRefused);
   await whileChanged(ENVIRONMENT, 'NATS_SERVER_BIN=/bin/false', untilRefused);
 
-  const { failures } = await site.withGuest(machine, async () => {
+  const { failures, cutBytes } = await site.withGuest(machine, async () => {
     await machine.run('echo 0000000 >/usr/lib/predastore/dist/src/commit.txt');
     await machine.run(`predastore restart --node ${machine.plan.number}`);
   });
-  assert.deepEqual(failures, [], 'a restart into another release fails no call');
+  assert.deepEqual([...failures, ...cutBytes], [], 'a restart into another release fails no call');
   assert.match(await machine.run('journalctl -u predastore -n 200'), /status=75/);
 }

@@ -1,6 +1,6 @@
 // Uses one address as a Viperblock volume does, with the AWS SDK and Viperblock's settings for it, until its
-// input ends: 16 readers of small ranges, and 4 writers of chunks of 4 MiB. It prints "served" when each of
-// them has made a call, and at the end one line of JSON.
+// input ends: 16 readers of ranges from 4 KiB to 1 MiB, and 4 writers of chunks of 4 MiB. It prints "served" when
+// each of them has made a call, and at the end one line of JSON.
 //
 // Usage: guest ENDPOINT BUCKET CA_FILE. The usual AWS_ variables give the key and the region.
 package main
@@ -27,17 +27,23 @@ import (
 
 const (
 	chunkBytes = 4 << 20
-	blockBytes = 4096
 	readers    = 16
 	writers    = 4
 	readPause  = 100 * time.Millisecond
 	writePause = time.Second
 )
 
+// The readers share these sizes in turn.
+var readSizes = []int{4 << 10, 128 << 10, 1 << 20}
+
+var errCut = errors.New("the body was cut off")
+
 type report struct {
 	Calls     int      `json:"calls"`
 	LongestMs int64    `json:"longestMs"`
 	Failures  []string `json:"failures"`
+	// The size of each read whose body broke off. These are not among the failures.
+	CutBytes []int `json:"cutBytes"`
 }
 
 // The SDK's own defaults stay: three attempts, and a random pause of up to 2 and 4 seconds between them.
@@ -79,7 +85,7 @@ func main() {
 		log.Fatal(err)
 	}
 	// Like Viperblock, it does not repeat a read whose body is cut off.
-	read := func(block int) error {
+	read := func(block, blockBytes int) error {
 		from := block * blockBytes % chunkBytes
 		span := fmt.Sprintf("bytes=%d-%d", from, from+blockBytes-1)
 		object, err := client.GetObject(ctx, &s3.GetObjectInput{Bucket: bucket, Key: aws.String("base"), Range: &span})
@@ -88,17 +94,20 @@ func main() {
 		}
 		defer object.Body.Close()
 		found, err := io.ReadAll(object.Body)
-		if err == nil && !bytes.Equal(found, chunk[from:from+blockBytes]) {
+		if err != nil {
+			return errCut
+		}
+		if !bytes.Equal(found, chunk[from:from+blockBytes]) {
 			return errors.New("wrong bytes")
 		}
-		return err
+		return nil
 	}
 
 	running, stop := context.WithCancel(ctx)
 	var ended, served sync.WaitGroup
 	var counting sync.Mutex
-	result := report{Failures: []string{}}
-	repeat := func(pause time.Duration, call func(round int) error) {
+	result := report{Failures: []string{}, CutBytes: []int{}}
+	repeat := func(pause time.Duration, size int, call func(round int) error) {
 		served.Add(1)
 		noteServed := sync.OnceFunc(served.Done)
 		ended.Go(func() {
@@ -108,7 +117,9 @@ func main() {
 				counting.Lock()
 				result.Calls++
 				result.LongestMs = max(result.LongestMs, time.Since(began).Milliseconds())
-				if err != nil {
+				if errors.Is(err, errCut) {
+					result.CutBytes = append(result.CutBytes, size)
+				} else if err != nil {
 					result.Failures = append(result.Failures, err.Error())
 				}
 				counting.Unlock()
@@ -118,10 +129,11 @@ func main() {
 		})
 	}
 	for reader := range readers {
-		repeat(readPause, func(round int) error { return read(round*readers + reader) })
+		size := readSizes[reader%len(readSizes)]
+		repeat(readPause, size, func(round int) error { return read(round*readers+reader, size) })
 	}
 	for writer := range writers {
-		repeat(writePause, func(int) error { return put(fmt.Sprintf("chunk-%d", writer)) })
+		repeat(writePause, chunkBytes, func(int) error { return put(fmt.Sprintf("chunk-%d", writer)) })
 	}
 	served.Wait()
 	fmt.Println("served")

@@ -261,6 +261,18 @@ describe('transfers', () => {
 
   const next = async ({ bytes }) => (await bytes[Symbol.asyncIterator]().next()).value;
 
+  test('a range of 1 MiB is ready as a whole before its first byte is sent, within its reservation', async () => {
+    const { admission, get } = await downloading({}, { range: `bytes=4096-${4096 + MIB - 1}` });
+    const body = await get();
+    const release = body.retain();
+    const window = await body.take(body.windowBytes());
+    expect(window.length).toBe(MIB);
+    expect(Buffer.concat(window.parts).equals(BYTES.subarray(4096, 4096 + MIB))).toBe(true);
+    expect(admission.reservedBytes).toBeGreaterThan(MIB);
+    release();
+    expect(admission.reservedBytes).toBe(0);
+  });
+
   test.each([
     ['an object', {}, 0],
     [
