@@ -30,6 +30,7 @@ import { ViewFeed } from './log/view-feed.ts';
 import { isWorthReopening, openStreams, replicasOf, type StreamsOptions } from './open-streams.ts';
 import { DeletionQuorum } from './quorum/deletion-quorum.ts';
 import { ViewComparison } from './quorum/view-comparison.ts';
+import { replacementFrom, type ReplacementSources } from './recovery/unreadable-view.ts';
 import { hasReached, type ViewTransport } from './recovery/view-transfer.ts';
 import { MetadataCapacity } from './log/metadata-capacity.ts';
 import { readCapacity, type ServerStorage } from './space/capacity-readings.ts';
@@ -48,7 +49,8 @@ export interface MetadataOptions
     Pick<Runtime, 'spaceAccounts'>,
     Pick<TruncationOptions, 'keepForStragglers' | 'publishedSequence'>,
     Pick<ServerDisksOptions, 'members'>,
-    Pick<ViewDirectoryOptions, 'followsCleanStop' | 'restoreView'>,
+    Pick<ViewDirectoryOptions, 'followsCleanStop'>,
+    Pick<ReplacementSources, 'viewFromMirror'>,
     Pick<ViewMaintenanceParts, 'viewReserveBytes'> {
   /** A connection to the system account of the same servers; absent if none is configured. */
   readonly system?: BusConnection;
@@ -92,7 +94,7 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
   judgeServer(connection, logger);
   reportDurability(options);
   const admin = await StreamAdmin.open(connection, options.clock);
-  const view = await View.open(options);
+  const view = await View.open({ ...options, findReplacement: (place) => replacementFrom(options, place) });
   for (const kind of options.recordKinds ?? []) view.decoded.of(kind);
   const maintenance = new ViewMaintenance({ ...options, view });
   try {

@@ -347,7 +347,7 @@ export class NodeParts {
     const opening = {
       followsCleanStop: followsCleanStop(this.#directory),
       // In a cluster, another node supplies the view.
-      restoreView:
+      viewFromMirror:
         storageNodes(config).length === 1
           ? viewFromMirror.bind(undefined, this.#directory, clusterKey)
           : undefined,

@@ -72,8 +72,8 @@ function linkToFiles({ path, noSubdir, readOnly = false }: Environment): string 
   const dataFile = resolve(noSubdir ? path : join(path, 'data.mdb'));
   const lockOnDisk = noSubdir ? `${path}-lock` : join(path, 'lock.mdb');
   const directory = ownDirectory();
-  removeUnusedLocks(directory);
   if (!readOnly) {
+    removeUnusedLocks(directory);
     fs.mkdirSync(dirname(dataFile), { recursive: true });
     fs.closeSync(fs.openSync(dataFile, 'a', DATA_MODE));
   }

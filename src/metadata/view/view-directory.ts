@@ -35,12 +35,15 @@ const TEMPORARY = /^(?:metadata|records)\.fetch(?:ed|ing)-[0-9]+\.lmdb(?:-lock)?
 const RESTORED_DIRECTORY = 'restored';
 const REPLACED_FILE = 'replaced.lmdb';
 
+/** `empty`: the stream or another node will fill an empty view. `none`: nothing else has the records. */
+export type Replacement = 'written' | 'empty' | 'none';
+
 export interface ViewDirectoryOptions extends Pick<Runtime, 'clock' | 'logger' | 'spaceAccounts'> {
   readonly directory: string;
   /** A large view is then opened without a search for bad sectors. Default false. */
   readonly followsCleanStop?: boolean;
-  /** Writes a replacement for a view with a bad sector into a new directory. False if it has none. */
-  readonly restoreView?: ((place: ViewDirectoryOptions) => Promise<boolean>) | undefined;
+  /** Called for a view with a bad sector, with a new directory for its replacement. Default: `none`. */
+  readonly findReplacement?: (place: ViewDirectoryOptions) => Promise<Replacement>;
 }
 
 /** The account of the file system that holds the view. */
@@ -61,7 +64,10 @@ export async function removeView(path: string): Promise<void> {
   for (const file of [`${path}-lock`, path]) await rm(file, { force: true });
 }
 
-/** Opens the view of a directory, or creates an empty one if there is no usable view. */
+/**
+ * Opens the view of a directory, or creates an empty one if there is no usable view. Rejects with
+ * UnreadableViewError if the disk cannot read the view and nothing can replace it.
+ */
 export async function openViewStore(place: ViewDirectoryOptions): Promise<ViewStore> {
   const { directory, logger } = place;
   await makeDirectory(directory);
@@ -108,9 +114,9 @@ async function openCurrent(place: ViewDirectoryOptions): Promise<ViewStore | und
     if (!(await canBeOpened(path, bytesMax))) throw new ViewCorruptionError('The file');
     return await ViewStore.open(path);
   } catch (error) {
+    if (error instanceof UnreadableViewError) return replaceUnreadable(place, error);
     // A full disk or a lack of file descriptors says nothing against the file.
     if (!isViewCorruption(error)) throw error;
-    if (error instanceof UnreadableViewError) return replaceUnreadable(place, error.message);
     await setAside(place, VIEW_FILE, messageOf(error));
     return undefined;
   }
@@ -119,15 +125,17 @@ async function openCurrent(place: ViewDirectoryOptions): Promise<ViewStore | und
 /** The view stays until its replacement is complete, so the start after a crash tries again. */
 async function replaceUnreadable(
   place: ViewDirectoryOptions,
-  reason: string,
+  error: UnreadableViewError,
 ): Promise<ViewStore | undefined> {
   const { clock, logger, spaceAccounts } = place;
   const [directory, path] = [join(place.directory, RESTORED_DIRECTORY), join(place.directory, VIEW_FILE)];
   await rm(directory, { recursive: true, force: true });
   try {
-    const isRestored = await place.restoreView?.({ directory, clock, logger, spaceAccounts });
-    await setAside(place, VIEW_FILE, reason);
-    if (isRestored !== true) return undefined;
+    const replacement =
+      (await place.findReplacement?.({ directory, clock, logger, spaceAccounts })) ?? 'none';
+    if (replacement === 'none') throw error;
+    await setAside(place, VIEW_FILE, error.problem, replacement === 'written' ? link : rename);
+    if (replacement === 'empty') return undefined;
     await moveInto(place, join(directory, VIEW_FILE), path);
   } finally {
     await rm(directory, { recursive: true, force: true });
@@ -214,14 +222,16 @@ async function moveInto({ directory }: ViewDirectoryOptions, from: string, to: s
   await systemFiles.syncDirectory(directory);
 }
 
+/** With `link`, the file also keeps its name until another one is renamed over it. */
 async function setAside(
   { directory, clock, logger }: ViewDirectoryOptions,
   name: string,
   reason: string,
+  move: typeof rename = rename,
 ): Promise<void> {
   const aside = join(directory, `damaged-${Math.floor(clock.nowMs())}-${name}`);
   await rm(join(directory, `${name}-lock`), { force: true });
-  await rename(join(directory, name), aside);
+  await move(join(directory, name), aside);
   logger.error('Moved a metadata view aside that cannot be used. Keep it until the node is ready again.', {
     reason,
     aside,

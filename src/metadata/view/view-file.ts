@@ -9,12 +9,11 @@
 // uses native byte order, and all supported platforms are little-endian.
 
 import { truncate } from 'node:fs/promises';
-import { isDeviceError, messageOf } from '../../base/core/errors.ts';
+import { isDeviceError, messageOf, PredastoreError } from '../../base/core/errors.ts';
 import { VIEW_RESERVE_BYTES } from '../../base/core/limits.ts';
 import { systemFiles, type OpenFile } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { readMappedFile } from '../../base/platform/mapped-file.ts';
-import { ViewCorruptionError } from '../rows/view-rows.ts';
 import { VIEW_PAGE_BYTES } from '../rows/view-tables.ts';
 
 export const VIEW_VERSION = 10;
@@ -37,8 +36,17 @@ const PAGE_SIZE_AT = MAGIC_AT + 24;
 const LAST_PAGE_AT = MAGIC_AT + 24 + 96;
 const TRANSACTION_AT = LAST_PAGE_AT + 8;
 
-/** The view has a bad sector. */
-export class UnreadableViewError extends ViewCorruptionError {}
+/** The view has a bad sector, or its disk has a fault that may pass. That is no evidence of corruption. */
+export class UnreadableViewError extends PredastoreError {
+  readonly problem: string;
+
+  constructor(path: string, cause: unknown) {
+    const problem = `the disk cannot read ${path} (${messageOf(cause)})`;
+    const remedy = 'Check the disk. If the error persists, stop the node and run `predastore recover`';
+    super('metadata-unavailable', `${problem}. ${remedy}.`, cause);
+    this.problem = problem;
+  }
+}
 
 interface Meta {
   readonly transaction: bigint;
@@ -74,7 +82,7 @@ async function requireReadable(file: OpenFile, path: string, bytes: number): Pro
     await readMappedFile(file, bytes, { isBackwards: true });
   } catch (error) {
     if (!isDeviceError(error)) throw error;
-    throw new UnreadableViewError(`The disk cannot read ${path} (${messageOf(error)}). The file`);
+    throw new UnreadableViewError(path, error);
   }
 }
 

@@ -227,9 +227,12 @@ export class View {
     this.onTrustChange?.();
   }
 
-  /** The disk cannot read a part of the file. Any lookup could meet it, and would end the process. */
+  /**
+   * The disk cannot read a part of the file. The view keeps serving until it is replaced, because the error
+   * may pass or lie in a free page. A lookup that meets it ends the process, and the next start finds it.
+   */
   markUnreadable(reason: string): void {
-    this.#report({ reason, isContained: false });
+    this.#report({ reason, isContained: true });
   }
 
   /** Reads the whole file and recomputes its digests. Afterwards `damage` says what was found. */

@@ -41,7 +41,7 @@ import {
   type SpaceAccounts,
 } from '../../base/platform/space-account.ts';
 import { Task } from '../../base/platform/task.ts';
-import { readIndex, type UnreadableIndex } from '../segments/index/read-index.ts';
+import { readIndex } from '../segments/index/read-index.ts';
 import type { DiskStore, StoreTotals } from '../segments/shard-store.ts';
 import type { SegmentStoreOptions } from '../segments/store-options.ts';
 import { DiskFiles } from './disk-files.ts';
@@ -403,10 +403,9 @@ export class Disk {
     const options = { ...storeOptions, ...keys, ...own };
     const readBytesMax = this.#isFirstOpening && this.#parts.followsCleanStop ? ALWAYS_READ_BYTES : Infinity;
     this.#isFirstOpening = false;
-    const onRebuild = (index: UnreadableIndex): void => {
-      // The start of the node does not wait for a long rebuild if other disks can serve.
-      if (index.sizeBytes > ALWAYS_READ_BYTES && !this.#parts.isAlone())
-        this.#become('failed', this.#rebuildNotice(index));
+    const onRebuild = (problem: string): void => {
+      // The start of the node does not wait for a rebuild if other disks can serve.
+      if (!this.#parts.isAlone()) this.#become('failed', this.#rebuildNotice(problem));
     };
     const plan = { entry: this.entry, owner, isNew, access: this.#access, readBytesMax, onRebuild, options };
     const outcome = await openDisk(plan).catch((error: unknown) => {
@@ -529,7 +528,7 @@ export class Disk {
       : reason;
   }
 
-  #rebuildNotice({ problem }: UnreadableIndex): string {
+  #rebuildNotice(problem: string): string {
     return `${problem}. The node rebuilds this index. ${this.#replaceRemedy()}`;
   }
 

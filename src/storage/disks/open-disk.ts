@@ -12,8 +12,8 @@ import { SpaceReserve } from '../data-directory/space-reserve.ts';
 import { requireStartupSpace } from '../data-directory/startup-space.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { openLmdbTables } from '../segments/index/lmdb-tables.ts';
-import { readIndex, type UnreadableIndex } from '../segments/index/read-index.ts';
-import { rebuildIndex } from '../segments/index/rebuild-index.ts';
+import { readIndex } from '../segments/index/read-index.ts';
+import { rebuildIndex, type RebuildOptions } from '../segments/index/rebuild-index.ts';
 import { openSegmentStore } from '../segments/segment-store.ts';
 import type { DiskStore } from '../segments/shard-store.ts';
 import type { SegmentStoreOptions } from '../segments/store-options.ts';
@@ -32,7 +32,7 @@ export interface OpenPlan {
   /** A larger index is opened without a search for bad sectors. */
   readonly readBytesMax: number;
   /** Called before an index with a bad sector is rebuilt. */
-  readonly onRebuild: (index: UnreadableIndex) => void;
+  readonly onRebuild: (problem: string) => void;
   readonly options: SegmentStoreOptions & Pick<Runtime, 'clock' | 'logger'> & { readonly files: DiskFiles };
 }
 
@@ -55,12 +55,10 @@ export async function openDisk(plan: OpenPlan): Promise<OpenOutcome> {
   if (problem !== undefined) return { kind: 'missing', problem };
   const writeProblem = await plan.access.problem();
   const unreadable = await readIndex(files, directory, { bytesMax: plan.readBytesMax });
-  if (unreadable !== undefined) {
-    if (writeProblem !== undefined)
-      return { kind: 'unusable', problem: `${unreadable.problem}. ${writeProblem}` };
-    plan.onRebuild(unreadable);
-    await rebuild(plan.options, 'cannot be read', unreadable.problem);
-  }
+  if (unreadable !== undefined)
+    return writeProblem === undefined
+      ? openWritable(plan, unreadable)
+      : { kind: 'unusable', problem: `${unreadable}. ${writeProblem}` };
   if (writeProblem !== undefined) return openReadOnly(plan, writeProblem);
   try {
     return await openWritable(plan);
@@ -80,7 +78,7 @@ async function openReadOnly({ isNew, options }: OpenPlan, problem: string): Prom
   }
 }
 
-async function openWritable(plan: OpenPlan): Promise<OpenedDisk> {
+async function openWritable(plan: OpenPlan, unreadable?: string): Promise<OpenedDisk> {
   const { files, directory, clock, logger } = plan.options;
   const reserve = new SpaceReserve({
     files,
@@ -94,6 +92,7 @@ async function openWritable(plan: OpenPlan): Promise<OpenedDisk> {
   await requireStartupSpace(files, [directory]);
   // A new disk is labelled first, so that it can be added again if its creation is interrupted.
   if (plan.isNew) await label(plan);
+  if (unreadable !== undefined) await replaceUnreadable(plan, unreadable);
   const store = await openOrRebuild(plan.options);
   await label(plan).catch((error: unknown) =>
     logger.warn('the label of a disk cannot be written', { reason: messageOf(error) }),
@@ -136,9 +135,25 @@ async function openOrRebuild(options: OpenPlan['options']): Promise<DiskStore> {
   }
 }
 
-async function rebuild(options: OpenPlan['options'], state: string, cause: string): Promise<void> {
+/**
+ * A rebuilt index lacks the shards whose sidecar rows are damaged, so it replaces only an index that still
+ * cannot be read after the disk has returned every sidecar.
+ */
+function replaceUnreadable({ options, onRebuild }: OpenPlan, problem: string): Promise<void> {
+  onRebuild(problem);
+  const isStillNeeded = async (): Promise<boolean> =>
+    (await readIndex(options.files, options.directory)) !== undefined;
+  return rebuild({ ...options, isStillNeeded }, 'cannot be read', problem);
+}
+
+async function rebuild(
+  options: OpenPlan['options'] & Pick<RebuildOptions, 'isStillNeeded'>,
+  state: string,
+  cause: string,
+): Promise<void> {
   const { logger } = options;
   logger.error(`the index of the shards ${state}: rebuilding it from the sidecars`, { cause });
   const report = await rebuildIndex({ openIndexTables: openLmdbTables, ...options });
-  logger.warn('the index was rebuilt', { ...report });
+  if (report.isDiscarded === true) logger.warn('the index can be read again, and is kept');
+  else logger.warn('the index was rebuilt', { ...report });
 }

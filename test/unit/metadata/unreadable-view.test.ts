@@ -8,6 +8,7 @@ import { systemFiles } from '../../../src/base/platform/files.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { ViewMaintenance } from '../../../src/metadata/view/view-maintenance.ts';
 import { View } from '../../../src/metadata/view/view.ts';
+import { inspectView } from '../../../src/tools/cli/maintenance/view-report.ts';
 import { TestClock } from '../../support/test-clock.ts';
 
 const BAD_OFFSET = 3 * 4096;
@@ -42,34 +43,44 @@ function failReads(times) {
 }
 
 test.each([
-  ['a bad sector moves the view aside', Infinity, '', 1],
+  ['a bad sector moves aside a view that can be filled again', Infinity, '', 1],
   ['a single error does not', 1, 'stream', 0],
 ])('at the start, %s', async (_, times, stream, aside) => {
   await view.close();
   failReads(times);
-  view = await View.open(place);
+  view = await View.open({ ...place, findReplacement: async () => 'empty' });
   const damaged = readdirSync(place.directory).filter((name) => name.startsWith('damaged-'));
   expect([view.stream, damaged.length]).toEqual([stream, aside]);
+});
+
+test('a view without a replacement stays, also when it is inspected, and opens once the error has passed', async () => {
+  await view.close();
+  failReads(4);
+  await expect(View.open(place)).rejects.toThrow(/cannot read .*view-10.lmdb.*predastore recover/);
+  expect((await inspectView(place.directory, 1)).unusable).toContain('the disk cannot read');
+  view = await View.open(place);
+  expect([view.stream, readdirSync(place.directory)]).toEqual(['stream', ['view-10.lmdb']]);
 });
 
 test('a restored view takes the place of one with a bad sector', async () => {
   await view.close();
   failReads(2);
-  const restoreView = async (inside) => {
+  const findReplacement = async (inside) => {
     const restored = await View.open(inside);
     await restored.adopt('restored');
     await restored.close();
-    return true;
+    return 'written';
   };
-  view = await View.open({ ...place, restoreView });
+  view = await View.open({ ...place, findReplacement });
   expect(view.stream).toBe('restored');
   expect(readdirSync(place.directory).sort()).toEqual([expect.stringMatching(/^damaged-/), 'view-10.lmdb']);
 });
 
-test('the daily check marks a view with a bad sector as unusable, and visits no page', async () => {
+test('the daily check has a view with a bad sector replaced, visits no page, and lets it serve meanwhile', async () => {
   const visit = jest.spyOn(view, 'check');
   failReads(Infinity);
   await new ViewMaintenance({ ...place, view }).check(new AbortController().signal);
-  expect(view.unusable).toContain(`The disk cannot read ${view.path}`);
+  expect(view.damage).toContain(`The disk cannot read ${view.path}`);
+  expect(view.unusable).toBeUndefined();
   expect(visit).not.toHaveBeenCalled();
 });

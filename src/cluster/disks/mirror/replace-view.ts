@@ -1,8 +1,8 @@
 // Lets a single machine replace a view that its disk cannot read with a metadata mirror, without an operator.
 //
 // Invariant: a mirror is used only if every disk is there, none is held, and all describe the same change of
-// its stream. The mirror then has the history of the view, and the stream supplies the changes that it lacks.
-// `predastore recover` decides every other case.
+// its stream. The mirror then has the history of the view. The stream must still have the changes that it
+// lacks. `predastore recover` decides every other case.
 
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../../base/core/errors.ts';
@@ -12,11 +12,15 @@ import { storedDisks } from '../../../storage/disks/stored-disks.ts';
 import { readDescription } from '../history/disk-description.ts';
 import { inspectMirror, restoreMirror } from './restore-mirror.ts';
 
-/** Writes a view into the directory of `place`, and returns whether it could. Never rejects. */
+/**
+ * Writes a view that includes the change `appliedMin` into the directory of `place`, and returns whether it
+ * could. Never rejects.
+ */
 export async function viewFromMirror(
   node: DataDirectory,
   clusterKey: Uint8Array,
   place: ViewDirectoryOptions,
+  appliedMin: number,
 ): Promise<boolean> {
   const { logger } = place;
   const warn = (error: unknown): undefined => {
@@ -26,14 +30,11 @@ export async function viewFromMirror(
   const agreed = await agreedHistory(node).catch(warn);
   for (const diskPath of agreed?.paths ?? []) {
     const mirror = await inspectMirror(diskPath, clusterKey).catch(warn);
-    if (mirror === undefined || mirror.stream !== agreed?.stream) continue;
+    if (mirror === undefined || mirror.stream !== agreed?.stream || mirror.applied < appliedMin) continue;
     if ((await restoreMirror({ ...place, diskPath, clusterKey }).catch(warn)) === undefined) continue;
     logger.warn('restored the metadata view from a mirror', { diskPath, applied: mirror.applied });
     return true;
   }
-  logger.error(
-    'No mirror can replace the unreadable metadata view. If the node does not become ready, stop it and run `predastore recover`.',
-  );
   return false;
 }
 

@@ -94,7 +94,7 @@ export class FileErasure {
     this.#outcomes = outcomes;
     const remainders = [...outcomes.values()].flatMap(({ remainder }) => remainder ?? []);
     for (const [path, ids] of await this.#search.search(others, deleted))
-      remainders.push({ text: `${path} names the key and cannot be rewritten. ${REMEDY}`, ids });
+      remainders.push({ text: `${path} may hold the key and cannot be rewritten. ${REMEDY}`, ids });
     // A mirror is encrypted, so the search finds nothing in it.
     const mirrors = unused.filter((path) => basename(path).startsWith(MIRROR_FILE));
     for (const path of [...mirrors, ...(await this.#setAsideElsewhere())])

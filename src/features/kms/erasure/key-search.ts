@@ -5,6 +5,7 @@ import { createReadStream } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { DeletedKeys } from '../../../metadata/space/key-erasure.ts';
+import { isDeviceError } from '../../../base/core/errors.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 
 const CHUNK_BYTES = 256 * 1024;
@@ -56,7 +57,7 @@ export class KeySearch {
     this.#signal = signal;
   }
 
-  /** Returns the ids that were found, for each file that has any. */
+  /** Returns the ids that were found, for each file that has any. A file with a bad sector may have all. */
   async search(
     paths: readonly string[],
     { records, fingerprint }: DeletedKeys,
@@ -77,12 +78,17 @@ export class KeySearch {
     const ids = new Set<string>();
     const options = { encoding: 'latin1', highWaterMark: CHUNK_BYTES, signal: this.#signal } as const;
     let text = '';
-    for await (const chunk of createReadStream(path, options) as AsyncIterable<string>) {
-      text = text.slice(-OVERLAP_CHARACTERS) + chunk;
-      for (const [, prefix = ''] of text.matchAll(this.#pattern)) {
-        const id = wanted.get(prefix);
-        if (id !== undefined) ids.add(id);
+    try {
+      for await (const chunk of createReadStream(path, options) as AsyncIterable<string>) {
+        text = text.slice(-OVERLAP_CHARACTERS) + chunk;
+        for (const [, prefix = ''] of text.matchAll(this.#pattern)) {
+          const id = wanted.get(prefix);
+          if (id !== undefined) ids.add(id);
+        }
       }
+    } catch (error) {
+      if (!isDeviceError(error)) throw error;
+      return new Set(wanted.values());
     }
     return ids;
   }

@@ -7,21 +7,15 @@ import { ifExists } from '../../../base/platform/if-exists.ts';
 import { readMappedFile } from '../../../base/platform/mapped-file.ts';
 import { INDEX_DIRECTORY } from '../store-directory.ts';
 
-export interface UnreadableIndex {
-  /** A clause that names the file. */
-  readonly problem: string;
-  readonly sizeBytes: number;
-}
-
 /**
- * Resolves with undefined unless the disk fails to read a part. Reads nothing of an index that is larger than
- * `bytesMax`, and ends early once `isWanted` is false.
+ * If the disk fails to read a part, this resolves with a clause that names the file. It reads nothing of an
+ * index that is larger than `bytesMax`, and ends early once `isWanted` is false.
  */
 export async function readIndex(
   files: Files,
   directory: string,
   { bytesMax = Infinity, isWanted }: { readonly bytesMax?: number; readonly isWanted?: () => boolean } = {},
-): Promise<UnreadableIndex | undefined> {
+): Promise<string | undefined> {
   const path = join(directory, INDEX_DIRECTORY, 'data.mdb');
   const file = await ifExists(files.open(path, 'read'));
   if (file === undefined) return undefined;
@@ -32,7 +26,7 @@ export async function readIndex(
       () => undefined,
       (error: unknown) => {
         if (!isDeviceError(error)) throw error;
-        return { problem: `${path} cannot be read (${messageOf(error)})`, sizeBytes };
+        return `${path} cannot be read (${messageOf(error)})`;
       },
     );
   } finally {

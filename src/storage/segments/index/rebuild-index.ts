@@ -34,6 +34,8 @@ export interface RebuildOptions extends InspectionOptions {
    * damaged LMDB file can crash the process.
    */
   readonly compare?: boolean;
+  /** Asked when the new index is complete. If the answer is false, the old index stays. */
+  readonly isStillNeeded?: () => Promise<boolean>;
 }
 
 export interface RebuildReport {
@@ -47,6 +49,8 @@ export interface RebuildReport {
   /** The new path of the old index. */
   readonly oldIndex: string | undefined;
   readonly comparison?: IndexComparison;
+  /** The new index was not needed. */
+  readonly isDiscarded?: true;
 }
 
 export interface IndexComparison {
@@ -82,15 +86,18 @@ export async function rebuildIndex(options: RebuildOptions): Promise<RebuildRepo
     const comparison = options.compare === true ? await compare(options, keys, index) : undefined;
     const counted = [...totals.values()];
     await index.close();
-    const oldIndex = await onDisk('placing the new index', place(files, directory, sequence));
-    await advanceState(state, builder);
-    return {
+    const report = {
       ...builder.report,
       shards: counted.reduce((sum, { liveShards }) => sum + liveShards, 0),
       liveBytes: counted.reduce((sum, { liveBytes }) => sum + liveBytes, 0),
-      oldIndex,
-      ...(comparison === undefined ? {} : { comparison }),
     };
+    if ((await options.isStillNeeded?.()) === false) {
+      await onDisk('removing the new index', prepare(files, working));
+      return { ...report, oldIndex: undefined, isDiscarded: true };
+    }
+    const oldIndex = await onDisk('placing the new index', place(files, directory, sequence));
+    await advanceState(state, builder);
+    return { ...report, oldIndex, ...(comparison === undefined ? {} : { comparison }) };
   } catch (error) {
     await index.close();
     throw error;

@@ -6,6 +6,7 @@ import { whileClaimed, type DataDirectory } from '../../../storage/data-director
 import { markIn } from '../../../metadata/rows/retained-rows.ts';
 import { parseSubject, SNAPSHOT_COUNTER_SUBJECT, snapshotNumberOf } from '../../../metadata/subjects.ts';
 import type { ViewRecord } from '../../../metadata/rows/stored-row.ts';
+import { UnreadableViewError } from '../../../metadata/view/view-file.ts';
 import { View } from '../../../metadata/view/view.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { createLogger } from '../../../base/platform/json-logger.ts';
@@ -36,7 +37,13 @@ export function reportView(directory: DataDirectory, node: NodeId): Promise<View
 }
 
 export async function inspectView(directory: string, node: NodeId): Promise<ViewReport> {
-  const view = await View.open({ directory, clock: systemClock, logger: createLogger('warn', { node }) });
+  let view: View;
+  try {
+    view = await View.open({ directory, clock: systemClock, logger: createLogger('warn', { node }) });
+  } catch (error) {
+    if (!(error instanceof UnreadableViewError)) throw error;
+    return { stream: '', applied: 0, fence: '', records: {}, damage: error.problem, unusable: error.problem };
+  }
   try {
     await view.check(new AbortController().signal);
     const { stream, fence, damage, position } = view;

@@ -4,6 +4,7 @@ import { readdir, rm } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { StreamAdmin } from '../../../../src/net/bus/jetstream/stream-admin.ts';
 import { nodeId } from '../../../../src/base/core/ids.ts';
+import { replacementFrom } from '../../../../src/metadata/recovery/unreadable-view.ts';
 import { METADATA_STREAM } from '../../../../src/metadata/subjects.ts';
 import { keysOf, MetadataPlanes } from '../../../support/metadata-planes.ts';
 import { someBlob, someBucket, someObject, someUpload } from '../../../support/sample-records.ts';
@@ -52,6 +53,17 @@ async function outlive() {
     return state.firstSequence > before && state.messages < 2 * KEEP;
   });
 }
+
+test('a single node gives up an unreadable view only while the stream or a mirror has its records', async () => {
+  const withMirrorAt = (applied) =>
+    replacementFrom(
+      { connection: one.bus.control, viewFromMirror: async (_, least) => applied >= least },
+      {},
+    );
+  expect(await withMirrorAt(-1)).toBe('empty');
+  await outlive();
+  expect([await withMirrorAt(1), await withMirrorAt(Infinity)]).toEqual(['none', 'written']);
+});
 
 test('any node can still read, list, replace and remove a truncated record', async () => {
   const record = someObject();

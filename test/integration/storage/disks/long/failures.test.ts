@@ -316,10 +316,27 @@ test.each([1, 2])(
     await node.start(disks);
     await Promise.all(KEYS.map((key) => store(node.store, key, 300)));
     await node.restart(() => breakIndex(disks));
-    expect([wasRebuilt(disks), node.states.at(-1)]).toEqual([true, 'active']);
+    await node.untilStates(...Array(disks).fill('active'));
+    expect(wasRebuilt(disks)).toBe(true);
     await expectReadable(KEYS);
   },
 );
+
+test('an index is kept if its errors pass, because a rebuild would lose the shards of a missing sidecar', async () => {
+  await node.start();
+  await Promise.all(KEYS.map((key) => store(node.store, key, 300_000)));
+  let errors = 2;
+  await node.restart(async () => {
+    const segments = join(node.path(1), 'segments');
+    for (const name of await readdir(segments)) if (name.endsWith('.idx')) await rm(join(segments, name));
+    node.hooks.set(node.path(1), (operation, path) => {
+      if (operation === 'pread' && path.endsWith('index/data.mdb') && errors-- > 0) throw systemError('EIO');
+      return undefined;
+    });
+  });
+  expect([errors < 0, wasRebuilt(1)]).toEqual([true, false]);
+  for (const key of KEYS) expect(await load(node.store, key)).toEqual(bytesOf(key, 300_000));
+});
 
 test('a large index is searched for bad sectors only after a crash, and the start does not wait for its rebuild', async () => {
   await node.start();
@@ -386,7 +403,9 @@ test.each([
     await expectReadable(KEYS);
     await store(node.store, keyOf(100), 10);
     await until(async () => (await node.ask({})).moves[0]?.complete === true);
-    expect((await node.ask({ action: 'remove', disk: '2' })).warnings).toEqual([]);
+    // All disks of this test share a file system.
+    const { warnings } = await node.ask({ action: 'remove', disk: '2' });
+    expect(warnings).toEqual([expect.stringContaining('still holds the data directory')]);
     await expectReadable(KEYS);
   },
 );

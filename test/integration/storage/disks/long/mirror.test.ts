@@ -60,7 +60,7 @@ async function change(round) {
   await objects.remove(at(`gone ${round}`), 'request', 'any');
 }
 
-test('a mirror replaces a view by itself only if all disks are there and have the same history', async () => {
+test('a mirror replaces a view by itself only if all disks have the same history, and the stream continues it', async () => {
   await one.start(2);
   await one.untilMirrors('current');
   await change(1);
@@ -68,7 +68,8 @@ test('a mirror replaces a view by itself only if all disks are there and have th
   await one.stop();
   const { node } = one;
   const directory = join(node.base, 'restored');
-  const replace = () => viewFromMirror(node.directory, CLUSTER_KEY, { ...PLACE, directory });
+  const replace = (appliedMin = 0) =>
+    viewFromMirror(node.directory, CLUSTER_KEY, { ...PLACE, directory }, appliedMin);
   const description = await readDescription(node.path(2));
   for (const other of [{ held: 'a reason' }, { positionMs: 1 }, { stream: 'another' }]) {
     await writeDescription(systemFiles, node.path(1), { ...description, ...other });
@@ -78,6 +79,7 @@ test('a mirror replaces a view by itself only if all disks are there and have th
   await node.unmount(1);
   expect(await replace()).toBe(false);
   await node.mount(1);
+  expect(await replace(1_000_000)).toBe(false);
   expect(await replace()).toBe(true);
   expect((await contentOf(directory)).records).toEqual((await contentOf(node.directory.view)).records);
 });
