@@ -413,12 +413,12 @@ export class RequestHandler {
     const shown = s3ErrorOf(error);
     entry.code = shown.code;
     this.#log(exchange, entry, shown, error);
-    if ((response.headersSent && exchange.lateError !== 'document') || response.destroyed) {
+    if (response.headersSent || response.destroyed) {
       // What was sent so far must not look like a whole reply.
       response.destroy();
       return;
     }
-    if (!response.headersSent) nameRegion(response, shown, entry);
+    nameRegion(response, shown, entry);
     try {
       const sent = withoutDraining(withResource(shown, entry), request, entry.operation);
       await sendRefusal(exchange, sent);

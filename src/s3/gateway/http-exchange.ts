@@ -30,8 +30,8 @@ export interface HttpExchange {
   readonly continued: () => boolean;
   /** Called with the bytes of the reply's body as they are handed to the socket. */
   readonly onSent: (bytes: number) => void;
-  /** Set once status 200 was sent ahead of the outcome: how the client learns of an error (early-status.ts). */
-  lateError?: 'document' | 'disconnect';
+  /** Set once status 200 was sent ahead of the outcome (early-status.ts). */
+  hasEarlyStatus?: true;
   /** The CORS headers for the reply to a browser. Never rejects. */
   crossOrigin?: Promise<CrossOriginHeaders>;
 }

@@ -95,9 +95,7 @@ function sendWhole(
 ): MaybePromise<void> {
   const { request, response } = exchange;
   const body = typeof xml === 'string' ? Buffer.from(xml) : xml;
-  if (exchange.lateError !== undefined) {
-    // The client has got 200, but logs and metrics show the outcome.
-    response.statusCode = status;
+  if (exchange.hasEarlyStatus === true) {
     endWith(exchange, body?.subarray(XML_DECLARATION.length));
     return undefined;
   }

@@ -80,12 +80,9 @@ test.each([
   expect(await after(40_000, operation, result)).toMatchObject(expected);
 });
 
-test.each([
-  ['CopyObject', { name: 'NoSuchBucket' }],
-  ['UploadPartCopy', { name: 'NoSuchBucket' }],
-  ['DeleteObjects', { message: expect.stringContaining('aborted') }],
-])('a late error of %s is no success', async (operation, expected) => {
-  await expect(after(40_000, operation, new S3Error('NoSuchBucket'))).rejects.toMatchObject(expected);
+// minio-go would take an error document after status 200 for a success.
+test.each(Object.keys(COMMANDS))('a late error of %s closes the connection', async (operation) => {
+  await expect(after(40_000, operation, new S3Error('NoSuchBucket'))).rejects.toThrow('aborted');
   expect(accesses.at(-1).status).not.toBe(200);
 });
 
