@@ -2,8 +2,8 @@
 // kernel queues new connections while no process runs, so that a restart or a crash refuses none.
 //
 // systemd empties the store when the unit stops. The unit's ExecStopPost empties it if a process fails before
-// it has called `noteStarted` (config/predastore.service). A process empties it if it has not
-// taken its sockets within UNTAKEN_MS, whatever it waits for, because nobody answers their connections.
+// it has called `noteStarted` (config/predastore.service). A process empties it if it has not taken its
+// sockets within UNTAKEN_MS, whatever it waits for, because their connections get no answer meanwhile.
 
 import { spawn } from 'node:child_process';
 import { lookup } from 'node:dns/promises';

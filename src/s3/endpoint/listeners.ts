@@ -6,6 +6,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import { isLoopback } from '../../base/core/ip-range.ts';
 import { present } from '../../base/core/assert.ts';
 import { PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
 import { nativeCore } from '../../base/native/addon.ts';
@@ -94,7 +95,8 @@ export class Listeners {
   async apply(plan: ListenersPlan): Promise<void> {
     const { store } = this.#parts;
     const all = wantedBy(plan);
-    const ofBalancer = all.find(({ setting }) => setting === PLAIN_SETTING && balancersOf(plan).length > 0);
+    const plain = all.find(({ setting, host }) => setting === PLAIN_SETTING && !isLocalTo(plan.node, host));
+    const ofBalancer = balancersOf(plan).length > 0 ? plain : undefined;
     const wanted = all.filter((one) => one !== ofBalancer);
     const inherited = await Promise.all(wanted.map(async (one) => store?.take(one)));
     const identities = wanted.map(identityOf);
@@ -172,10 +174,15 @@ export class Listeners {
   }
 }
 
-/** The trusted proxies, if they have another node to choose. */
+/** The trusted proxies that can choose another node. One that uses 127.0.0.1 serves only its own machine. */
 export function balancersOf({ config, node }: Pick<ListenersPlan, 'config' | 'node'>): readonly string[] {
   const hasOthers = config.nodes.some(({ id, gateway }) => id !== node.id && gateway !== undefined);
-  return hasOthers ? config.s3.trustedProxies : [];
+  return config.s3.trustedProxies.filter((range) => hasOthers && !isLocalTo(node, range.replace(/\/.*/, '')));
+}
+
+/** Nodes that share a machine have loopback addresses themselves. */
+function isLocalTo(node: ListenersPlan['node'], host: string): boolean {
+  return isLoopback(host) && !isLoopback(node.host);
 }
 
 function wantedBy({ config, node, certificate, ofFeatures }: ListenersPlan): readonly Wanted[] {

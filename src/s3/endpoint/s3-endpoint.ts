@@ -3,7 +3,8 @@
 //
 // Invariants:
 //   1. Health checks never wait. They fail from the moment when this node alone stops serving.
-//   2. From that moment, a load balancer does not wait either, because it can use the other nodes.
+//   2. A load balancer does not wait either, because it can use the other nodes. Before a stop, it is still
+//      served for as long as it may take to notice.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
@@ -25,6 +26,11 @@ import { balancersOf, Listeners, type ListenersPlan } from './listeners.ts';
 /** Where `npm run build` puts the files of the console. */
 export const CONSOLE_DIRECTORY = join(PROJECT_DIRECTORY, 'dist/src/tools/console');
 
+/**
+ * By default, HAProxy needs 6 s to notice a failing health check, and nginx avoids the node that restarted
+ * before this one for 10 s.
+ */
+const BALANCER_NOTICE_MS = 10_000;
 /** Before a stop, the running requests get this long while new ones are still served. */
 const SERVING_DRAIN_MS = 10_000;
 /** Then new ones wait, and those that are still running get this long. */
@@ -134,7 +140,9 @@ export class S3Endpoint {
    * would keep all other clients waiting, so they are served for as long as it may take to end.
    */
   async drain(reason: string): Promise<void> {
+    const servesBalancer = this.#balancers.length > 0 && this.gate.state === 'open';
     this.#ending = reason;
+    if (servesBalancer) await this.#runtime.clock.sleep(BALANCER_NOTICE_MS);
     // The clients of the workers connect to the main thread, which can hold their requests.
     const workersClosed = this.#closeWorkers(SERVING_DRAIN_MS + HOLDING_DRAIN_MS);
     const balancerClosed = this.#listeners.closeForBalancer(SERVING_DRAIN_MS + HOLDING_DRAIN_MS);

@@ -94,6 +94,8 @@ export class Connection {
   /** Closes the connection after the reply that is under way. */
   end(): void {
     this.#isEnding = true;
+    // A proxy that is not told would send its next upload here, and could not repeat it.
+    if (this.#running?.headersSent === false) this.#running.shouldKeepAlive = false;
     if (!this.isBusy) this.#socket.destroy();
   }
 

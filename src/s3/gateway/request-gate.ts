@@ -92,7 +92,10 @@ export class RequestGate {
     return new Promise((resolve) => this.#held.push({ request, response, sinceMs, serve, resolve }));
   }
 
-  /** Holds new requests until every returned function has been called. Clients may have waited `queuedMs` already. */
+  /**
+   * Holds new requests until every returned function has been called. Clients may have waited `queuedMs`
+   * already.
+   */
   hold(queuedMs = 0): () => void {
     this.#holds += 1;
     this.#endLongPolls();

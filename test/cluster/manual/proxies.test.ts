@@ -7,6 +7,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { acceptsConnections } from '../../../src/cluster/nats-server/port-probes.ts';
 import { natsServerPath, PORTS, TEST_CREDENTIALS, TEST_REGION, TestCluster } from '../../support/cluster.ts';
@@ -69,6 +70,8 @@ jest.setTimeout(240_000);
     certificate = spawnSync('sh', ['-c', issue], { cwd: directory }).stdout;
     await startNginx('nginx', 9001);
     await startProxy('haproxy', 9002, blockOf('haproxy', 9002), ['haproxy', '-db', '-f']);
+    const released = blockOf('haproxy', 9004).replace('option redispatch 1', '');
+    await startProxy('haproxy-of-0.6.0', 9004, released, ['haproxy', '-db', '-f']);
     await startNginx('nginx-to-https', 9003, (block) =>
       block.replaceAll(`:${PLAIN_PORT}`, `:${PORTS.s3}`).replace('http://', 'https://'),
     );
@@ -98,6 +101,20 @@ jest.setTimeout(240_000);
     const { start_id } = await cluster.ask(2, 'AdminRestart');
     await cluster.ask(2, 'AdminRestart', { start_id });
   }
+
+  test('a rolling restart fails no upload', async () => {
+    const upload = { method: 'PUT', path: '/data/rolling', body: BODY.subarray(0, 200_000) };
+    let isRestarting = true;
+    const names = ['nginx', 'haproxy', 'haproxy-of-0.6.0'];
+    const clients = names.map(async (name) => {
+      const statuses = new Set();
+      for (; isRestarting; await sleep(100)) statuses.add((await wires[name].send(upload)).status);
+      return [name, ...statuses];
+    });
+    const restarted = await cluster.predastore('restart').finally(() => (isRestarting = false));
+    expect(await Promise.all(clients)).toEqual(names.map((name) => [name, 200]));
+    expect(restarted).toMatchObject({ code: 0 });
+  });
 
   test.each([
     ['a new process', () => cluster.stop(2).then(() => cluster.launch(2))],
