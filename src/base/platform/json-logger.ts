@@ -54,9 +54,12 @@ class PinoAdapter implements Logger {
   #throttled(level: 'warn' | 'error', message: string, fields: LogFields, names?: readonly string[]): void {
     if (!this.#pino.isLevelEnabled(level)) return;
     const key = keyOf([level, message, this.#pino.bindings(), conditionOf(fields, names)]);
-    this.#throttle.run(key, (suppressed) =>
-      this.#pino[level](suppressed === 0 ? fields : { ...fields, suppressed }, message),
-    );
+    const atMs = systemClock.nowMs();
+    this.#throttle.run(key, (suppressed) => {
+      // The condition may have ended since, which an earlier line of the log can say.
+      const summary = suppressed > 0 && { suppressed, lastAt: new Date(atMs).toISOString() };
+      this.#pino[level]({ ...fields, ...summary }, message);
+    });
   }
 }
 

@@ -121,7 +121,8 @@ export class PressureWatch {
     if (isPressed) this.#pressed.add(kind);
     else this.#pressed.delete(kind);
     this.#gauge.set(isPressed ? 1 : 0, { kind });
-    if (isPressed) logger.error('under pressure: requests are refused', { kind, ...this.#options.read() });
+    if (isPressed)
+      logger.error('under pressure: requests are refused', { kind, ...this.#options.read() }, ['kind']);
     else logger.warn('the pressure is over: requests are accepted again', { kind });
   }
 }

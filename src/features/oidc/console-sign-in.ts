@@ -39,7 +39,6 @@ import { redirectPathOf } from './provider-settings.ts';
 import type { TokenVerifier } from './token-verifier.ts';
 
 const RANDOM_BYTES = 32;
-/** Anonymous callers can cause failures, so each provider gets one warning in this time. */
 
 interface Parts extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly providers: Pick<ProviderTable, 'list' | 'catchUp'>;

@@ -334,6 +334,10 @@ export class SiteReplicator {
 
   #warn(message: string, { bucket, key }: VersionToCopy, reason: string): void {
     const { logger, site } = this.#parts;
-    logger.warn(message, { site: site.config.name, bucket: bucket.name, object: key, reason });
+    logger.warn(message, { site: site.config.name, bucket: bucket.name, object: key, reason }, [
+      'site',
+      'bucket',
+      'reason',
+    ]);
   }
 }
