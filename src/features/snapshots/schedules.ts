@@ -4,6 +4,7 @@
 // Invariant: a caller needs every permission that the runs will use, and needs s3:SnapshotSchedule on the
 // buckets of a schedule that it replaces or deletes.
 
+import type { RequestOrigin } from '../../base/core/request-origin.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { deniedBecause, invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
@@ -135,7 +136,8 @@ async function creatorOf(
     principalArn: context.principalArn,
     role: session?.role,
     holder: session?.holder?.id,
-    origin: context.origin,
+    // The wait of this request says nothing about later runs.
+    origin: context.origin && definedFields<RequestOrigin>({ ...context.origin, heldMs: undefined }),
   });
 }
 
