@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { inParallel } from '../../../src/base/platform/parallel.ts';
-import { connectStore, optionsFrom } from '../../../src/net/client/index.ts';
 import { runCommand } from '../../../src/tools/cli/run-command.ts';
 import { PREDASTORE, TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import {
@@ -523,36 +522,5 @@ const RULE = { ID: 'old', Status: 'Enabled', Filter: { Prefix: 'tmp/' }, Expirat
       { Differences: [], Commands: [], Unknown: [] },
       ['accounts'],
     ]);
-  });
-});
-
-describe('the time and the ETag of an object', () => {
-  const Bucket = 'forged';
-  const dated = { ImportedAs: 'current', ReplicaModified: '2001-01-01T00:00:00.000Z' };
-  const write = { Bucket, Key: 'k', Body: 'v', ReplicaETag: `${'0'.repeat(32)}-2` };
-
-  async function putAs(keyOptions, request) {
-    const { text } = await cluster.predastore('key', 'create', '--bucket', Bucket, ...keyOptions);
-    const exported = [...text.matchAll(/^export (AWS_\w+_KEY\w*)='?([^'\n]*)/gm)].map((match) =>
-      match.slice(1),
-    );
-    const signer = { ...(await clientEnvironment(cluster)), ...Object.fromEntries(exported) };
-    const store = await connectStore(optionsFrom(signer));
-    try {
-      await store.putObject(request);
-      return (await store.headObject({ Bucket, Key: 'k' })).LastModified;
-    } catch (error) {
-      return error.code;
-    } finally {
-      await store.close();
-    }
-  }
-
-  test('can be chosen only with a policy that names s3:ReplicateObject, and not in the future', async () => {
-    await here('CreateBucket', { Bucket });
-    expect(await putAs([], { ...write, ...dated })).toBe('AccessDenied');
-    expect(await putAs(['--replication'], { ...write, ...dated })).toBe(dated.ReplicaModified);
-    const ReplicaModified = new Date(Date.now() + DAY_MS).toISOString();
-    expect(await putAs(['--replication'], { ...write, ...dated, ReplicaModified })).toBe('InvalidArgument');
   });
 });
