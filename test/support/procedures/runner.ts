@@ -35,6 +35,8 @@ export interface Procedure {
   steps(run: number): readonly Step[] | Promise<readonly Step[]>;
   /** After the interruption, the operator begins with the first step again. */
   readonly startsOver?: boolean;
+  /** The steps that the page gives for an interruption, if it does not say to repeat the command. */
+  resume?(): readonly Step[];
   /** A refusal which tells the operator that the interrupted command had already done its work. */
   readonly alreadyDone?: RegExp;
   /** Checks the result of a run, and declares the differences that the page announces. */
@@ -135,6 +137,7 @@ class Operator {
     this.interruption = `, seed ${SEED}, with "${command.text}" interrupted after ${afterMs} ms`;
     await this.follow(steps.slice(0, index));
     await this.#interrupt(command, afterMs);
+    if (this.#procedure.resume !== undefined) return this.follow(this.#procedure.resume());
     for (const step of steps.slice(this.#procedure.startsOver ? 0 : index))
       await this.follow([step]).catch((error: Error) => {
         const mayBeDone = steps.indexOf(step) <= index;
