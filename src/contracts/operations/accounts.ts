@@ -227,7 +227,11 @@ export const adminRemoveUser = operation('AdminRemoveUser', {
       text(128),
       'The first of the other keys that were revoked with it, such as those of its sessions. Absent: none.',
     ).optional(),
-    keys_to_review: list(ACCESS_KEYS_PER_PAGE_MAX, text(128), 'As for AdminRevokeKey.').optional(),
+    keys_to_review: list(
+      ACCESS_KEYS_PER_PAGE_MAX,
+      text(128),
+      'The keys that the revoked keys created through the admin API, directly or not. They keep working. The list may be truncated. Absent: none.',
+    ).optional(),
     service_accounts: list(
       USERS_PER_PAGE_MAX,
       text(128),

@@ -35,7 +35,7 @@ const bySite = list(
     problem: text(8192, 'Why versions are not reaching this site; empty if there is no problem.'),
     verifying: flag('A verification of this site has not finished.').optional(),
     confirming: flag(
-      'The node is still asking this site for its buckets. A request that follows at once waits for the same answers.',
+      'The node is still asking this site for its buckets, or began that before this request. A request that follows at once waits for the same or newer answers.',
     ).optional(),
   }),
   'The counts for each site.',

@@ -80,6 +80,10 @@ export class DestinationWatch {
     return confirmation;
   }
 
+  isConfirming(site: RemoteSite): boolean {
+    return this.#confirmations.has(site);
+  }
+
   async #askAll(site: RemoteSite): Promise<string | undefined> {
     const { name } = site.config;
     let problem: string | undefined;

@@ -133,6 +133,10 @@ export class LeaderTerm {
     return this.#destinations.confirm(site);
   }
 
+  isConfirming(site: RemoteSite): boolean {
+    return this.#destinations.isConfirming(site);
+  }
+
   retryNow(bucketId: string): void {
     for (const replicator of this.#active()) replicator.retryNow(bucketId);
   }

@@ -101,6 +101,7 @@ export class StatusReport {
   async #leaderStatus(term: LeaderTerm): Promise<Omit<Reply, 'copied' | 'copied_bytes' | 'refused'>> {
     const sites = await this.#parts.sites.refresh();
     const isCounted = await term.catchUp();
+    const joined = sites.filter((site) => term.isConfirming(site)).map(({ config }) => config.name);
     const unconfirmed = await this.#confirm(term, sites);
     // A verification that ends after the count may have found failures.
     await term.refresh();
@@ -115,7 +116,7 @@ export class StatusReport {
     const summary = summaryOf(counts, exact && !verifying, (site) => ({
       problem: (unconfirmed.get(site) ?? term.problemOf(site) ?? '').slice(0, PROBLEM_LENGTH_MAX),
       verifying: verifying && (!verified.includes(site) || term.isVerifyingAt(site)),
-      confirming: unconfirmed.get(site) === NO_ANSWER_YET,
+      confirming: unconfirmed.has(site) ? unconfirmed.get(site) === NO_ANSWER_YET : joined.includes(site),
     }));
     const problem = summary.by_site.find((site) => site.problem !== '')?.problem ?? '';
     return { state: stateOf(term), ...summary, exact, verifying, problem };

@@ -12,8 +12,8 @@ import { refillLost, reviewRefill } from './refill.ts';
 
 const STATES = ['pending', 'failed', 'excluded'] as const;
 const LIST_LIMIT = 1000;
-/** Each takes 5 s. */
-const CONFIRM_REQUESTS_MAX = 12;
+/** Each takes 5 s. They suffice for two confirmations of a minute. */
+const CONFIRM_REQUESTS_MAX = 24;
 
 type Flags = Input<typeof REPLICATION>['flags'];
 
@@ -28,21 +28,27 @@ export function replication(input: Input<typeof REPLICATION>): Promise<number> {
     const code = action === 'verify' ? await verify(calls, flags) : 0;
     const status =
       flags['caught-up'] === true
-        ? await confirmedStatus(calls, flags.site)
+        ? await confirmedStatus(async () => (await findStatus(calls)).status, flags.site)
         : (await findStatus(calls)).status;
     report(flags, status, statusLines(status));
     return flags['caught-up'] === true ? caughtUpCode(status, flags.site) : code;
   });
 }
 
-/** A node answers within seconds, although many buckets on a slow link take longer to confirm. */
-async function confirmedStatus(calls: NodeCalls, site: string | undefined): Promise<Status> {
+/**
+ * A node answers within seconds, although many buckets on a slow link take longer to confirm. A request then
+ * joins the confirmation in progress. The first one to end may have begun before this command.
+ */
+export async function confirmedStatus(request: () => Promise<Status>, site?: string): Promise<Status> {
+  let hasSeenEnd = false;
   for (let requests = 1; ; requests += 1) {
-    const { status } = await findStatus(calls);
-    const isConfirming = status.by_site?.some(
+    const status = await request();
+    const confirming = (status.by_site ?? []).filter(
       (one) => one.confirming === true && (site ?? one.site) === one.site,
     );
-    if (isConfirming !== true || requests === CONFIRM_REQUESTS_MAX) return status;
+    const hasEnded = confirming.every((one) => one.waiting_keys === 0);
+    if (confirming.length === 0 || (hasEnded ? hasSeenEnd : requests >= CONFIRM_REQUESTS_MAX)) return status;
+    hasSeenEnd ||= hasEnded;
   }
 }
 

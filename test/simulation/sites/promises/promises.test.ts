@@ -15,6 +15,7 @@ const only = process.env['FAULTS_SEED'];
 const RARE_SEEDS = [
   10377, // A discard after a restore meets an object from before versioning.
   20206, // A shortened retention ends before it reaches another store.
+  21081, // A destination is replaced while an earlier confirmation is under way.
   21183, // A refill from a bucket whose ACLs are disabled meets the original.
   30401, // An origin is restored just after it has sent a version with a later lock.
   40033, // The reply to a second copy at another store is lost.

@@ -1,6 +1,6 @@
 // Two sites, the wires between them and the model of what their clients see.
 
-import { isCaughtUp } from '../../../../src/tools/cli/commands/replication.ts';
+import { confirmedStatus, isCaughtUp } from '../../../../src/tools/cli/commands/replication.ts';
 import { SeededChance } from '../../../support/seeded-chance.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 import { inTime } from '../link.ts';
@@ -99,7 +99,13 @@ export class World {
    * excluded versions make it fail, since the guide then lets the operator go on.
    */
   async askStatus(site) {
-    const status = await this.run(site.replication.status());
+    const request = () => this.run(site.replication.status());
+    const replies = [await request()];
+    // The histories go on while a site is silent, so only a possible success is left to the command.
+    const status =
+      replies[0].waiting_keys > 0
+        ? replies[0]
+        : await confirmedStatus(async () => replies.pop() ?? request());
     const isDone = isCaughtUp({ ...status, excluded_versions: 0 });
     const { waiting_keys: waiting, failed_versions: failed, excluded_versions: excluded, problem } = status;
     const counts = `${waiting} waiting, ${failed} failed, ${excluded} excluded`;
