@@ -40,15 +40,19 @@ export function replication(input: Input<typeof REPLICATION>): Promise<number> {
  * joins the confirmation in progress. The first one to end may have begun before this command.
  */
 export async function confirmedStatus(request: () => Promise<Status>, site?: string): Promise<Status> {
-  let hasSeenEnd = false;
+  const endedBefore = new Set<string>();
   for (let requests = 1; ; requests += 1) {
     const status = await request();
     const confirming = (status.by_site ?? []).filter(
       (one) => one.confirming === true && (site ?? one.site) === one.site,
     );
-    const hasEnded = confirming.every((one) => one.waiting_keys === 0);
-    if (confirming.length === 0 || (hasEnded ? hasSeenEnd : requests >= CONFIRM_REQUESTS_MAX)) return status;
-    hasSeenEnd ||= hasEnded;
+    const ended = confirming.filter((one) => one.waiting_keys === 0).map((one) => one.site);
+    const isFinal =
+      ended.length < confirming.length
+        ? requests >= CONFIRM_REQUESTS_MAX
+        : ended.every((name) => endedBefore.has(name));
+    if (isFinal) return status;
+    for (const name of ended) endedBefore.add(name);
   }
 }
 

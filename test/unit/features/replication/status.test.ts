@@ -1,7 +1,7 @@
 // One failure delays nothing else, and the status tells the truth about what has not been replicated.
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { isCaughtUp, statusLines } from '../../../../src/tools/cli/commands/replication.ts';
+import { confirmedStatus, isCaughtUp, statusLines } from '../../../../src/tools/cli/commands/replication.ts';
 import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { validateReply } from '../../../../src/contracts/validators.ts';
 import { bodyOf } from '../../../../src/base/core/body.ts';
@@ -519,4 +519,16 @@ test('saved counts keep their format, and those of many sites fit one value', as
   expect(text().length).toBeLessThan(3_800);
   const saved = [...(await new SavedCounts(values).load()).values()];
   expect(saved.reduce((sum, { pendingKeys }) => sum + pendingKeys, 0)).toBe(50e9);
+});
+
+test('--caught-up accepts a joined confirmation only if that site has ended one since the command began', async () => {
+  const joined = { confirming: true, waiting_keys: 0 };
+  const replies = [
+    [joined, { waiting_keys: 1 }],
+    [{ waiting_keys: 0 }, joined],
+    [joined, { confirming: true, waiting_keys: 1 }],
+    [joined, joined],
+  ].map((sites) => ({ by_site: sites.map((one, at) => ({ site: `site ${at}`, ...one })) }));
+  const last = replies.at(-1);
+  expect(await confirmedStatus(async () => replies.shift())).toBe(last);
 });
