@@ -50,7 +50,7 @@ export interface MetadataOptions
     Pick<TruncationOptions, 'keepForStragglers' | 'publishedSequence'>,
     Pick<ServerDisksOptions, 'members'>,
     Pick<ViewDirectoryOptions, 'followsCleanStop'>,
-    Pick<ReplacementSources, 'viewFromMirror'>,
+    Pick<ReplacementSources, 'replaceLocally'>,
     Pick<ViewMaintenanceParts, 'viewReserveBytes'> {
   /** A connection to the system account of the same servers; absent if none is configured. */
   readonly system?: BusConnection;

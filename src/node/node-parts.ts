@@ -4,7 +4,7 @@
 import { checkClusterKey } from './check-cluster-key.ts';
 import type { Bus } from '../net/bus/connection.ts';
 import { natsNodes, storageNodes, type StorageNode } from '../contracts/config/config.ts';
-import { viewFromMirror } from '../cluster/disks/mirror/replace-view.ts';
+import { replaceLocally } from '../cluster/disks/mirror/replace-view.ts';
 import { present } from '../base/core/assert.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import { startEnrollment } from '../cluster/enrollment/server/start-enrollment.ts';
@@ -347,9 +347,9 @@ export class NodeParts {
     const opening = {
       followsCleanStop: followsCleanStop(this.#directory),
       // In a cluster, another node supplies the view.
-      viewFromMirror:
+      replaceLocally:
         storageNodes(config).length === 1
-          ? viewFromMirror.bind(undefined, this.#directory, clusterKey)
+          ? replaceLocally.bind(undefined, this.#directory, clusterKey)
           : undefined,
     };
     const history = { rollback, earlierData, maintenanceState, recovery: this.#recovery, opening };

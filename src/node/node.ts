@@ -12,6 +12,7 @@ import {
   claimDataDirectory,
   dataDirectoryOf,
   isUsed,
+  forgetCrash,
   releaseDataDirectory,
   requireUnused,
   whileClaimed,
@@ -151,6 +152,7 @@ class NodeBuilder {
     const keys = await loadNodeKeys(this.#settings, this.#directory);
     try {
       await this.#startWith(keys);
+      forgetCrash(this.#directory);
     } finally {
       zeroizeKeys(keys);
     }

@@ -1,7 +1,7 @@
 // Decides what takes the place of a view that its disk cannot read at a start.
 //
-// Invariant: the view is given up only if something else has all of its records. The error may pass, and on a
-// single machine the view can be the only copy of what was truncated from the stream.
+// Invariant: a single machine gives up its view only if something else has all of its records. The error may
+// pass, and the view can be the only copy of what was truncated from the stream.
 
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
 import type { BusConnection } from '../../net/bus/connection.ts';
@@ -10,29 +10,33 @@ import { decodeTruncation } from '../records/record-codec.ts';
 import { METADATA_STREAM, TRUNCATION_SUBJECT } from '../subjects.ts';
 import type { Replacement, ViewDirectoryOptions } from '../view/view-directory.ts';
 
+export interface StreamRange {
+  readonly created: string;
+  readonly lastSequence: number;
+  /** Records up to this sequence may be missing. */
+  readonly truncatedTo: number;
+}
+
 export interface ReplacementSources {
   readonly connection: BusConnection;
   /** Whether the operator has asked to restore the stream from the view. */
   readonly restores?: boolean;
-  /**
-   * Writes a view that includes the change `appliedMin` into the directory of `place`, and returns whether it
-   * could. Undefined in a cluster of several nodes, where another node sends its view.
-   */
-  readonly viewFromMirror?:
-    ((place: ViewDirectoryOptions, appliedMin: number) => Promise<boolean>) | undefined;
+  /** Undefined in a cluster of several nodes, each of which has a view. */
+  readonly replaceLocally?:
+    ((place: ViewDirectoryOptions, stream: StreamRange) => Promise<Replacement>) | undefined;
 }
 
 export async function replacementFrom(
   sources: ReplacementSources,
   place: ViewDirectoryOptions,
 ): Promise<Replacement> {
-  const { connection, restores, viewFromMirror } = sources;
+  const { connection, restores, replaceLocally } = sources;
   if (restores === true) return 'none';
-  if (viewFromMirror === undefined) return 'empty';
+  if (replaceLocally === undefined) return 'empty';
   const stream = new StreamClient(connection, METADATA_STREAM);
+  const extent = await stream.extent(METADATA_REQUEST_TIMEOUT_MS);
   const note = await stream.last(TRUNCATION_SUBJECT, METADATA_REQUEST_TIMEOUT_MS);
-  if (note.kind === 'unanswered') return 'none';
+  if (extent.kind === 'unanswered' || note.kind === 'unanswered') return 'none';
   const truncatedTo = note.kind === 'none' ? 0 : decodeTruncation(note.message.payload);
-  if (await viewFromMirror(place, truncatedTo)) return 'written';
-  return truncatedTo === 0 ? 'empty' : 'none';
+  return replaceLocally(place, { ...extent, truncatedTo });
 }

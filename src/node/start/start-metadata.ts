@@ -46,7 +46,7 @@ export interface MetadataPlan {
   readonly system: Bus | undefined;
   readonly lines: ViewTransport;
   readonly directory: string;
-  readonly opening: Pick<MetadataOptions, 'followsCleanStop' | 'viewFromMirror'>;
+  readonly opening: Pick<MetadataOptions, 'followsCleanStop' | 'replaceLocally'>;
   /** Whether a disk of this node has shards, or may have some. */
   readonly holdsShards: boolean;
   readonly earlierData: () => Promise<string | undefined>;

@@ -5,7 +5,7 @@
 //   2. The directory is created with mode 0700, and one that belongs to another user is rejected.
 
 import { readdirSync } from 'node:fs';
-import { lstat, readFile, rm } from 'node:fs/promises';
+import { lstat, readFile, rm, truncate } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { makePrivateDirectory } from '../../base/platform/atomic-file.ts';
 import { invalidConfig, messageOf, systemCodeOf, undefinedOn } from '../../base/core/errors.ts';
@@ -75,6 +75,11 @@ export function followsCleanStop(directory: DataDirectory): boolean {
   return !leftByCrash.has(directory.path);
 }
 
+/** Call it once the node has started, and has therefore searched its mapped files for bad sectors. */
+export function forgetCrash(directory: DataDirectory): void {
+  leftByCrash.delete(directory.path);
+}
+
 /** Creates the directory when it is missing and claims it for this process. */
 export async function claimDataDirectory(directory: DataDirectory): Promise<void> {
   await ensurePrivateDirectory(directory.path);
@@ -97,8 +102,10 @@ export function runningNode(directory: DataDirectory): Promise<ProcessRecord | u
   return runningProcess(nodeRecordFile(directory));
 }
 
+/** After a crash, an empty record stays until a start succeeds. It names no process. */
 export async function releaseDataDirectory(directory: DataDirectory): Promise<void> {
-  await rm(nodeRecordFile(directory), { force: true });
+  const file = nodeRecordFile(directory);
+  await (followsCleanStop(directory) ? rm(file, { force: true }) : ifExists(truncate(file)));
 }
 
 /** Creates a directory that only this user can enter. Refuses an existing one that another user owns. */

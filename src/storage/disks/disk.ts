@@ -27,7 +27,7 @@ import {
   systemCodeOf,
 } from '../../base/core/errors.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
-import { settledWithin } from '../../base/platform/clock.ts';
+import { settledWithin, type Timer } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Files } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
@@ -65,6 +65,8 @@ const POOL_WAIT_TICKS = 5;
 const RETRY_TICKS = 150;
 /** The retry delay for other causes, such as permissions, which an operator may correct at any time. */
 const REOPEN_TICKS = 10;
+/** A start waits this long for the rebuild of an index. Then the other disks serve without that disk. */
+const REBUILD_WAIT_TICKS = 10;
 /**
  * After this many device errors in at least FAILING_FILES_MIN files, a disk is no longer written to, even if
  * its probe succeeds. It fails if the last one was the error of a read.
@@ -403,15 +405,19 @@ export class Disk {
     const options = { ...storeOptions, ...keys, ...own };
     const readBytesMax = this.#isFirstOpening && this.#parts.followsCleanStop ? ALWAYS_READ_BYTES : Infinity;
     this.#isFirstOpening = false;
+    let rebuildIsLong: Timer | undefined;
     const onRebuild = (problem: string): void => {
-      // The start of the node does not wait for a rebuild if other disks can serve.
-      if (!this.#parts.isAlone()) this.#become('failed', this.#rebuildNotice(problem));
+      if (this.#parts.isAlone()) return;
+      const fail = (): void => this.#become('failed', this.#rebuildNotice(problem));
+      rebuildIsLong = clock.after(REBUILD_WAIT_TICKS * this.#parts.tickMs, fail);
     };
     const plan = { entry: this.entry, owner, isNew, access: this.#access, readBytesMax, onRebuild, options };
-    const outcome = await openDisk(plan).catch((error: unknown) => {
-      this.openError = error;
-      throw error;
-    });
+    const outcome = await openDisk({ ...plan, signal: this.#stopping.signal })
+      .catch((error: unknown) => {
+        this.openError = error;
+        throw error;
+      })
+      .finally(() => rebuildIsLong?.cancel());
     if (outcome.kind === 'missing' || outcome.kind === 'unusable') {
       this.#fail(outcome.problem, outcome.kind === 'missing' ? 0 : REOPEN_TICKS);
       return;

@@ -3,7 +3,7 @@
 // Invariants:
 //   1. Nothing is written to a directory that lacks the expected store, unless the caller has decided that it
 //      is a new disk.
-//   2. An index in which a bad sector was found is never mapped, because a lookup could end the process.
+//   2. An index is not mapped while the disk fails to read it, because a lookup could end the process.
 
 import { isDeepStrictEqual } from 'node:util';
 import { isDeviceError, isPredastoreError, messageOf } from '../../base/core/errors.ts';
@@ -33,6 +33,8 @@ export interface OpenPlan {
   readonly readBytesMax: number;
   /** Called before an index with a bad sector is rebuilt. */
   readonly onRebuild: (problem: string) => void;
+  /** Ends that rebuild, during which the node may stop and start another one. */
+  readonly signal: AbortSignal;
   readonly options: SegmentStoreOptions & Pick<Runtime, 'clock' | 'logger'> & { readonly files: DiskFiles };
 }
 
@@ -139,15 +141,15 @@ async function openOrRebuild(options: OpenPlan['options']): Promise<DiskStore> {
  * A rebuilt index lacks the shards whose sidecar rows are damaged, so it replaces only an index that still
  * cannot be read after the disk has returned every sidecar.
  */
-function replaceUnreadable({ options, onRebuild }: OpenPlan, problem: string): Promise<void> {
+function replaceUnreadable({ options, onRebuild, signal }: OpenPlan, problem: string): Promise<void> {
   onRebuild(problem);
   const isStillNeeded = async (): Promise<boolean> =>
     (await readIndex(options.files, options.directory)) !== undefined;
-  return rebuild({ ...options, isStillNeeded }, 'cannot be read', problem);
+  return rebuild({ ...options, isStillNeeded, signal }, 'cannot be read', problem);
 }
 
 async function rebuild(
-  options: OpenPlan['options'] & Pick<RebuildOptions, 'isStillNeeded'>,
+  options: OpenPlan['options'] & Pick<RebuildOptions, 'isStillNeeded' | 'signal'>,
   state: string,
   cause: string,
 ): Promise<void> {

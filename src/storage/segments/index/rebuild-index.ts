@@ -36,6 +36,8 @@ export interface RebuildOptions extends InspectionOptions {
   readonly compare?: boolean;
   /** Asked when the new index is complete. If the answer is false, the old index stays. */
   readonly isStillNeeded?: () => Promise<boolean>;
+  /** After it has fired, the rebuild renames and removes nothing. */
+  readonly signal?: AbortSignal;
 }
 
 export interface RebuildReport {
@@ -91,7 +93,9 @@ export async function rebuildIndex(options: RebuildOptions): Promise<RebuildRepo
       shards: counted.reduce((sum, { liveShards }) => sum + liveShards, 0),
       liveBytes: counted.reduce((sum, { liveBytes }) => sum + liveBytes, 0),
     };
-    if ((await options.isStillNeeded?.()) === false) {
+    const isNeeded = await options.isStillNeeded?.();
+    options.signal?.throwIfAborted();
+    if (isNeeded === false) {
       await onDisk('removing the new index', prepare(files, working));
       return { ...report, oldIndex: undefined, isDiscarded: true };
     }
@@ -134,7 +138,8 @@ class IndexBuilder {
   }
 
   async #addSegment(segment: number): Promise<void> {
-    const { files, directory, logger } = this.#options;
+    const { files, directory, logger, signal } = this.#options;
+    signal?.throwIfAborted();
     const source = {
       files,
       directory: join(directory, SEGMENTS_DIRECTORY),

@@ -54,15 +54,12 @@ async function outlive() {
   });
 }
 
-test('a single node gives up an unreadable view only while the stream or a mirror has its records', async () => {
-  const withMirrorAt = (applied) =>
-    replacementFrom(
-      { connection: one.bus.control, viewFromMirror: async (_, least) => applied >= least },
-      {},
-    );
-  expect(await withMirrorAt(-1)).toBe('empty');
+test('the replacement of an unreadable view is told what the stream lacks', async () => {
+  const range = () =>
+    replacementFrom({ connection: one.bus.control, replaceLocally: (_, stream) => stream }, {});
+  expect(await range()).toMatchObject({ created: one.plane.lineage.point.stream, truncatedTo: 0 });
   await outlive();
-  expect([await withMirrorAt(1), await withMirrorAt(Infinity)]).toEqual(['none', 'written']);
+  expect((await range()).truncatedTo).toBeGreaterThan(0);
 });
 
 test('any node can still read, list, replace and remove a truncated record', async () => {

@@ -5,7 +5,11 @@ import { cp, mkdir, readdir, readFile, rename, rm, truncate, writeFile } from 'n
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { systemClock } from '../../../../../src/base/platform/clock.ts';
-import { claimDataDirectory } from '../../../../../src/storage/data-directory/data-directory.ts';
+import {
+  claimDataDirectory,
+  forgetCrash,
+  whileClaimed,
+} from '../../../../../src/storage/data-directory/data-directory.ts';
 import { mayHoldShards, requireKeyOfDisks } from '../../../../../src/storage/disks/stored-disks.ts';
 import { DiskNode, systemError, WRITES } from '../../../../support/disk-node.ts';
 import { bytesOf, keyOf, load, MASTER_KEY, openStore, store } from '../../../../support/segment-stores.ts';
@@ -338,7 +342,7 @@ test('an index is kept if its errors pass, because a rebuild would lose the shar
   for (const key of KEYS) expect(await load(node.store, key)).toEqual(bytesOf(key, 300_000));
 });
 
-test('a large index is searched for bad sectors only after a crash, and the start does not wait for its rebuild', async () => {
+test('a large index is searched for bad sectors only after a crash, even if a command ran since', async () => {
   await node.start();
   await node.restart(() => breakIndex(1, 65 * 2 ** 20));
   expect(wasRebuilt(1)).toBe(false);
@@ -347,8 +351,11 @@ test('a large index is searched for bad sectors only after a crash, and the star
   await Promise.all(KEYS.map((key) => store(node.store, key, 300)));
   await node.restart(async () => {
     await breakIndex(1);
-    // The second claim finds the record that the first has not released.
-    for (const _ of [1, 2]) await claimDataDirectory(node.directory);
+    // The command finds a record that was not released. The last claim is that of a new process.
+    await claimDataDirectory(node.directory);
+    await whileClaimed(node.directory, async () => undefined);
+    forgetCrash(node.directory);
+    await claimDataDirectory(node.directory);
   });
   await node.untilStates('active', 'active');
   expect([wasRebuilt(1), node.status.disks[0]?.problem]).toEqual([true, undefined]);

@@ -10,7 +10,7 @@ import {
   writeDescription,
 } from '../../../../../src/cluster/disks/history/disk-description.ts';
 import { MirrorAppender } from '../../../../../src/cluster/disks/mirror/mirror-format.ts';
-import { viewFromMirror } from '../../../../../src/cluster/disks/mirror/replace-view.ts';
+import { replaceLocally } from '../../../../../src/cluster/disks/mirror/replace-view.ts';
 import { inspectMirror, restoreMirror } from '../../../../../src/cluster/disks/mirror/restore-mirror.ts';
 import { ViewExport } from '../../../../../src/metadata/recovery/view-export.ts';
 import { View } from '../../../../../src/metadata/view/view.ts';
@@ -68,19 +68,23 @@ test('a mirror replaces a view by itself only if all disks have the same history
   await one.stop();
   const { node } = one;
   const directory = join(node.base, 'restored');
-  const replace = (appliedMin = 0) =>
-    viewFromMirror(node.directory, CLUSTER_KEY, { ...PLACE, directory }, appliedMin);
   const description = await readDescription(node.path(2));
+  const stream = { created: description.stream, lastSequence: description.position, truncatedTo: 1 };
+  const replace = (changed = {}) =>
+    replaceLocally(node.directory, CLUSTER_KEY, { ...PLACE, directory }, { ...stream, ...changed });
   for (const other of [{ held: 'a reason' }, { positionMs: 1 }, { stream: 'another' }]) {
     await writeDescription(systemFiles, node.path(1), { ...description, ...other });
-    expect(await replace()).toBe(false);
+    expect(await replace()).toBe('none');
   }
   await writeDescription(systemFiles, node.path(1), description);
   await node.unmount(1);
-  expect(await replace()).toBe(false);
+  expect(await replace()).toBe('none');
   await node.mount(1);
-  expect(await replace(1_000_000)).toBe(false);
-  expect(await replace()).toBe(true);
+  const [recreated, shortened] = [{ created: 'later' }, { lastSequence: description.position - 1 }];
+  for (const changed of [recreated, shortened])
+    expect(await replace({ ...changed, truncatedTo: 0 })).toBe('none');
+  expect(await replace({ truncatedTo: 1_000_000 })).toBe('none');
+  expect(await replace()).toBe('written');
   expect((await contentOf(directory)).records).toEqual((await contentOf(node.directory.view)).records);
 });
 
