@@ -96,13 +96,15 @@ export async function isOvertaken(
 
 /**
  * Undefined if the records cannot tell. First attempts are made in order. Before a later one, an expiry or a
- * discard may have removed the record of a newer copy, and both leave a delete marker.
+ * discard may have removed the record of a newer copy. Both leave a delete marker only if that version was
+ * current, and a store without versions would lose the copy.
  */
 function isOvertakenByRecords(version: AddressedVersion): boolean | undefined {
-  const { record, arns, isKeyDeleted } = version;
+  const { record, arns, isKeyDeleted, isCurrent, destination } = version;
   if (hasNewerCopy(version)) return true;
   const isFirstAttempt = record.replication === 'PENDING' && copyAt(record, arns) === undefined;
-  return isFirstAttempt || !isKeyDeleted ? false : undefined;
+  const isHarmless = !isKeyDeleted && (isCurrent || destination.isUnversioned !== true);
+  return isFirstAttempt || isHarmless ? false : undefined;
 }
 
 async function hasVersion({ remote, key, record }: AddressedVersion, versionId: string): Promise<boolean> {
@@ -137,8 +139,8 @@ function isDenied(served: SiteAnswer): boolean {
 }
 
 /** Without knowing what the store has, only the current object may be written. */
-function unlessCurrent({ isCurrent, record }: AddressedVersion, refusal: SiteRefusal): false | SiteRefusal {
-  return isCurrent && record.deleteMarker !== true ? false : refusal;
+function unlessCurrent(version: AddressedVersion, refusal: SiteRefusal): false | SiteRefusal {
+  return version.isCurrent && !version.isKeyDeleted ? false : refusal;
 }
 
 /** The key has neither an object nor a delete marker. */

@@ -19,6 +19,8 @@ const RARE_SEEDS = [
   21183, // A refill from a bucket whose ACLs are disabled meets the original.
   30401, // An origin is restored just after it has sent a version with a later lock.
   40033, // The reply to a second copy at another store is lost.
+  50570, // A store without versions refuses HEAD, and has the last copy of an expired and discarded version.
+  52278, // The same for a noncurrent version.
 ];
 const drawn = Array.from({ length: count }, (_, index) => first + index);
 const seeds = only === undefined ? [...drawn, ...RARE_SEEDS] : [only];
