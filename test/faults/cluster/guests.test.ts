@@ -133,11 +133,20 @@ describe('three nodes', () => {
   });
 
   test('the other nodes serve what a damaged view cannot', async () => {
-    const file = await open(join(cluster.directory, 'node-1/view', VIEW_FILE), 'r+');
-    const bytes = await file.readFile();
-    for (let at = bytes.indexOf('base'); at >= 0; at = bytes.indexOf('base', at + 1))
-      await file.write('c', at);
-    await file.close();
+    // The request that finds the damage may get a 500, which clients repeat.
+    await until(async () => {
+      const file = await open(join(cluster.directory, 'node-1/view', VIEW_FILE), 'r+');
+      const bytes = await file.readFile();
+      for (let at = bytes.indexOf('base'); at >= 0; at = bytes.indexOf('base', at + 1))
+        await file.write('c', at);
+      await file.close();
+      await wire.send({ method: 'PUT', path: '/volume/chunk', body: Buffer.alloc(1) });
+      return untilValue(
+        () => cluster.log(1),
+        (log) => log.includes('this node cannot serve requests'),
+        2_000,
+      );
+    });
     volume.start(READERS);
 
     await until(async () => (await cluster.log(1)).includes('Replaced the damaged metadata view'));
