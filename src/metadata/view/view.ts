@@ -132,7 +132,7 @@ export class View {
     }
   }
 
-  /** Opens the view. A corrupt file is moved aside for an empty view. See `openViewStore` for a bad sector. */
+  /** A corrupt file is moved aside for an empty view. See `openViewStore` for a bad sector. */
   static async open(options: ViewDirectoryOptions): Promise<View> {
     const { directory, clock, logger, spaceAccounts } = options;
     const place = { directory, clock, logger, spaceAccounts };
@@ -229,7 +229,8 @@ export class View {
 
   /**
    * The disk cannot read a part of the file. The view keeps serving, because the error may pass or lie in a
-   * free page. If a lookup or the rebuild of the view meets it, the process ends, and the next start finds it.
+   * free page. If a lookup or the rebuild of the view meets it, the process ends, and the next start
+   * finds it.
    */
   markUnreadable(reason: string): void {
     this.#report({ reason, isContained: true });

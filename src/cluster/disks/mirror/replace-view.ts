@@ -1,9 +1,9 @@
-// Lets a single machine replace a view that its disk cannot read, without an operator: with a metadata mirror,
-// or with an empty view that the stream fills.
+// Lets a single machine replace a view that its disk cannot read, without an operator: with a metadata
+// mirror, or with an empty view that the stream fills.
 //
-// Invariant: either is used only if every disk is there, none is held, and all describe the same change of the
-// present stream. A mirror then has the history of the view. The stream must still have the changes that the
-// replacement lacks. `predastore recover` decides every other case.
+// Invariant: either is used only if every disk is there, none is held, and all describe the same change of
+// the present stream. A mirror then has the history of the view. The stream must still have the changes that
+// the replacement lacks. `predastore recover` decides every other case.
 
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../../base/core/errors.ts';
