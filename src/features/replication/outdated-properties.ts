@@ -14,7 +14,7 @@ export interface OutdatedProperties {
   readonly isVerification: boolean;
 }
 
-/** For a destination that has the bytes. */
+/** For a destination that has the bytes. The origin of a refill also gets what a verification sends. */
 export function outdatedProperties(
   parts: Pick<CopyParts, 'clock'>,
   version: AddressedVersion,
@@ -23,9 +23,12 @@ export function outdatedProperties(
   const { bucket, record, pendingWork, copy, isRefill, destination } = version;
   const isUntouchedOrigin = mayBeOrigin && pendingWork === undefined && copy === undefined;
   const isVerification = isRecordedAsComplete(version) || isUntouchedOrigin;
-  const names = isVerification ? verifiedProperties(parts, version) : changedProperties(version, mayBeOrigin);
-  // The settings of this bucket must not change the ACL of the original.
   const isRefillOfOrigin = isRefill === true && cameFrom(record, destination) !== 'no';
+  const verified = isVerification || isRefillOfOrigin ? verifiedProperties(parts, version) : [];
+  const names = [
+    ...new Set([...(isVerification ? [] : changedProperties(version, mayBeOrigin)), ...verified]),
+  ];
+  // The settings of this bucket must not change the ACL of the original.
   const omitsAcl = (mayBeOrigin || isRefillOfOrigin) && hasDisabledAcl(bucket, record);
   return { names: omitsAcl ? names.filter((name) => name !== 'acl') : names, isVerification };
 }
@@ -54,8 +57,8 @@ function verifiedProperties(
   const locks: RevisedProperty[] = [];
   if (record.legalHold === 'ON') locks.push('legalHold');
   if (record.retention !== undefined && !hasExpired(parts, record)) locks.push('retention');
-  // A lock that came with the bytes may be a change that the restored origin has lost.
-  const wanted = [...unsentProperties(record), ...(isRefill === true ? locks : [])];
+  // What came with the bytes may be a change that the restored origin has lost.
+  const wanted = [...unsentProperties(record), ...(isRefill === true ? ['tags', ...locks] : [])];
   return (['tags', 'acl', ...locks] as const).filter((name) => wanted.includes(name));
 }
 
@@ -74,11 +77,15 @@ export function unsentProperties(record: Version): readonly RevisedProperty[] {
  * later change at the destination. The margin is 2 ms, so that it also does so when it is verified.
  *
  * A verification dates tags and ACL just before their change. Release 0.2.0 gave a client's change of a
- * replica no time of its own, and that change must win the tie.
+ * replica no time of its own, and that change must win the tie. An origin dates its changes, so in a refill
+ * the tags that came with the bytes may win it.
  */
-export function propertiesToSend({ bucket, record }: AddressedVersion, isVerification: boolean): Version {
+export function propertiesToSend(version: AddressedVersion, isVerification: boolean): Version {
+  const { bucket, record, destination, isRefill } = version;
   const revised = { ...record.revised };
-  for (const name of isVerification ? (['tags', 'acl'] as const) : [])
+  const winsTie = isRefill === true && cameFrom(record, destination) === 'yes' && revised.tags === undefined;
+  const backdated = winsTie ? (['acl'] as const) : (['tags', 'acl'] as const);
+  for (const name of isVerification ? backdated : [])
     revised[name] = shifted(revised[name] ?? record.modified, -1);
   if (!hasDisabledAcl(bucket, record)) return { ...record, revised };
   const { acl: _disabled, ...others } = record;

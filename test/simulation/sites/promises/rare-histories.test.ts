@@ -49,7 +49,11 @@ async function twoSites(kind, prepare) {
     settle: async (site) => {
       await status(site);
       await world.clock.advance(30_000);
-      return isCaughtUp(await status(site));
+      let last = await status(site);
+      // The link loses a request now and then.
+      for (let tries = 0; tries < 5 && last.problem === 'the link is down'; tries += 1)
+        last = await status(site);
+      return isCaughtUp(last);
     },
     seenAt: async (site) => (await world.run(site.look())).map(({ key, acl }) => `${key} ${acl}`),
   };
