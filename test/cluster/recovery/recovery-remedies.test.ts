@@ -127,7 +127,14 @@ test('the recovery of all nodes restores shards of earlier metadata', async () =
   await onBoth((machine) => remove(machine, 'nats', 'maintenance.json', 'segments/description.json'));
   // This single step restores the stream without a look at the shards.
   await onBoth((machine) => writeFile(join(machine.nodeDir, 'restore-metadata'), ''));
-  await onBoth((machine) => machine.start());
+  // A node that meets the restore of the other one refuses to replace it, and can then follow it.
+  await onBoth((machine) =>
+    machine.start().catch(async (error) => {
+      expect(error.message).toMatch(/holds records already|meanwhile/);
+      await remove(machine, 'restore-metadata');
+      await machine.start();
+    }),
+  );
   await first.json('orphans', 'start');
   await followRemedy(first, 'status', 'keeps shards of earlier metadata', recoverAsPrinted(first, second));
 });

@@ -79,7 +79,8 @@ async function nextFindings(
   if (key !== undefined && bucket === undefined) throw new S3Error('InvalidRequest', 'A key needs a bucket.');
   await metadata.blobs.catchUp();
   const bucketIds = bucket === undefined ? undefined : idsOf(metadata, bucket);
-  const nodes = { ...(await probe()), withoutNode };
+  // A copy would keep the members of this moment, but a node may join during the search.
+  const nodes = Object.assign(await probe(), { withoutNode });
   const endMs = clock.monotonicMs() + REQUEST_MS;
   const slice = new TimeSlice();
   for (let from: Buffer = Buffer.from(after, 'base64url'); ;) {
