@@ -58,7 +58,8 @@ function verifiedProperties(
   if (record.legalHold === 'ON') locks.push('legalHold');
   if (record.retention !== undefined && !hasExpired(parts, record)) locks.push('retention');
   // What came with the bytes may be a change that the restored origin has lost.
-  const wanted = [...unsentProperties(record), ...(isRefill === true ? ['tags', ...locks] : [])];
+  const withBytes = isRefill === true && record.deleteMarker !== true ? ['tags', ...locks] : [];
+  const wanted = [...unsentProperties(record), ...withBytes];
   return (['tags', 'acl', ...locks] as const).filter((name) => wanted.includes(name));
 }
 
