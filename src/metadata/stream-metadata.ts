@@ -63,6 +63,9 @@ import type { TableParts } from './tables/table-parts.ts';
 import { uploadTable, type UploadTable } from './tables/upload-table.ts';
 import { versionTable, type VersionTable } from './tables/version-table.ts';
 import type { ViewMaintenance } from './view/view-maintenance.ts';
+import type { ViewTables } from './rows/view-tables.ts';
+import type { Page } from './view/listing.ts';
+import { withUnwritten, type ListedKeys } from './view/unwritten-rows.ts';
 import type { ViewSnapshot } from './view/view.ts';
 
 /** Each waits for a barrier. */
@@ -194,6 +197,7 @@ export class StreamMetadata {
       peek: (subject) => feed.recordAt(subject),
       lastPartChange: (uploadId) => feed.lastChange(uploadId),
       catchUp: () => this.#catchUpWritten(),
+      list: (keys, scan) => this.#list(keys, scan),
       delivered: feed.delivered,
     };
     this.records = (kind) => ({ ...recordTable(tables, kind), catchUp: () => this.#catchUp() });
@@ -583,7 +587,18 @@ export class StreamMetadata {
     return extent;
   }
 
-  /** Like `#catchUp`, but waits until the commits are written, so that listings show them. */
+  async #list<Entry>(keys: ListedKeys, scan: (tables: ViewTables) => Page<Entry>): Promise<Page<Entry>> {
+    const { view, feed } = this.#parts;
+    // The view may be replaced by an older one between the end of the wait and the scan.
+    while (!feed.delivered.has(await this.#catchUp()));
+    return view.read((stored) => {
+      const { tables, position } = withUnwritten(stored, feed.unwritten, keys);
+      const { entries, truncated } = scan(tables);
+      return { entries, truncated, position };
+    });
+  }
+
+  /** Like `#catchUp`, but waits until the commits are in the rows of the view. */
   async #catchUpWritten(): Promise<void> {
     const { trust, log, feed } = this.#parts;
     await feed.reachWritten(await log.extent());

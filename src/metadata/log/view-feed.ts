@@ -1,8 +1,8 @@
 // Passes the messages of the stream to the local view, and lets callers wait for a revision, read the latest
 // delivered record of a subject, and watch for a commit.
 //
-// A message is first "delivered" (readable by subject, from memory) and later "written" (in LMDB, and visible
-// to listings). The feed never queries the stream; metadata-log.ts does.
+// A message is first "delivered" (readable from memory) and later "written" (in LMDB, together with the
+// tables that are derived from it). The feed never queries the stream; metadata-log.ts does.
 
 import { LRUCache } from 'lru-cache';
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
@@ -59,7 +59,7 @@ export interface FeedParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'>
 export class ViewFeed {
   /** Waits for delivery, after which buckets, members and single records can be read. */
   readonly delivered: RevisionWaiters;
-  /** Waits for the write to LMDB, after which objects can be listed. */
+  /** Waits for the write to LMDB, after which every table of the view is current. */
   readonly written: RevisionWaiters;
   listener: FeedListener | undefined;
   readonly followers = new Set<BatchFollower>();
@@ -205,7 +205,7 @@ export class ViewFeed {
     });
   }
 
-  /** Resolves when everything up to a revision can be listed. */
+  /** Resolves when everything up to a revision is on disk. */
   async reachWritten(revision: number): Promise<void> {
     if (!(await this.isWrittenWithin(revision, METADATA_RETRY_TIMEOUT_MS))) throw behind(revision);
     this.#view.throwIfUnusable();
@@ -214,7 +214,7 @@ export class ViewFeed {
   /** Resolves with true when everything up to a revision is on disk, or with false after `limitMs`. */
   isWrittenWithin(revision: number, limitMs: number): Promise<boolean> {
     const reaching = this.written.reached(revision, limitMs);
-    this.#writer.flush();
+    if (!this.written.has(revision)) this.#writer.flush();
     return reaching;
   }
 

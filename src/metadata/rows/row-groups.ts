@@ -36,7 +36,7 @@ interface StoredRow {
   readonly value: Buffer;
 }
 
-interface RowRange extends Pick<RangeOptions, 'limit' | 'transaction'> {
+export interface RowRange extends Pick<RangeOptions, 'limit' | 'transaction'> {
   readonly start?: Buffer;
   readonly end?: Buffer;
 }
@@ -44,6 +44,7 @@ interface RowRange extends Pick<RangeOptions, 'limit' | 'transaction'> {
 /** Lookups and scans throw a `ViewCorruptionError` when they meet corruption. */
 export class RowGroups {
   readonly groups: Database<Buffer, Buffer>;
+  readonly name: string;
   /** Starts every checksum of this table. */
   readonly seed: number;
   /** The size at which a group is split. */
@@ -53,6 +54,7 @@ export class RowGroups {
 
   constructor(groups: Database<Buffer, Buffer>, name: string, groupBytes: number) {
     this.groups = groups;
+    this.name = name;
     this.seed = crc32(name);
     this.groupBytes = groupBytes;
   }

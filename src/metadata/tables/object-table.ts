@@ -17,7 +17,7 @@ import type { EventNote } from '../records/event-note.ts';
 import type { RecentRenames } from '../log/recent-renames.ts';
 import { decodeObject, encodeObject } from '../records/record-codec.ts';
 import { objectSubject, parseSubject, versionName, versionSubject } from '../subjects.ts';
-import { scanObjects, withPosition, type ListPage, type ListQuery } from '../view/listing.ts';
+import { scanObjects, type ListPage, type ListQuery } from '../view/listing.ts';
 import { escapedKey, ROW_KEY_BYTES_MAX, VERSION_TAIL_BYTES } from '../rows/view-rows.ts';
 import { recordFinder } from './key-history.ts';
 import type { TableParts } from './table-parts.ts';
@@ -62,7 +62,7 @@ interface Move {
 export type ObjectTable = ReturnType<typeof objectTable>;
 
 export function objectTable(parts: TableParts, renames: RecentRenames) {
-  const { log, view, readCurrent, peek, catchUp } = parts;
+  const { log, readCurrent, peek, list } = parts;
   const objectOf = cachingDecoder();
   return {
     /** The current version; it may be a delete marker. */
@@ -153,10 +153,7 @@ export function objectTable(parts: TableParts, renames: RecentRenames) {
       return log.commit({ subject, record: undefined, expected, note, condition });
     },
 
-    list: async (query: ListQuery): Promise<ListPage> => {
-      await catchUp();
-      return view.read((tables) => withPosition(scanObjects(tables, query), tables));
-    },
+    list: (query: ListQuery): Promise<ListPage> => list(query, (tables) => scanObjects(tables, query)),
   };
 }
 

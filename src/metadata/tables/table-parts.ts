@@ -5,6 +5,9 @@ import { METADATA_RETRY_TIMEOUT_MS } from '../../base/core/limits.ts';
 import type { Commit, CommitOutcome, Versioned } from '../records/commits.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import type { RevisionWaiters } from '../log/revision-waiters.ts';
+import type { ViewTables } from '../rows/view-tables.ts';
+import type { Page } from '../view/listing.ts';
+import type { ListedKeys } from '../view/unwritten-rows.ts';
 import type { View } from '../view/view.ts';
 
 export interface TableParts {
@@ -26,6 +29,8 @@ export interface TableParts {
    * or is fenced.
    */
   readonly catchUp: () => Promise<void>;
+  /** Scans a page that shows every commit acknowledged before the call, and adds its position. */
+  readonly list: <Entry>(keys: ListedKeys, scan: (tables: ViewTables) => Page<Entry>) => Promise<Page<Entry>>;
   /** Waits for delivery, after which small records are in memory. */
   readonly delivered: RevisionWaiters;
 }

@@ -22,7 +22,6 @@ import { REVISED, type EventNote } from '../records/event-note.ts';
 import { decoded, decodeObject, encodeObject } from '../records/record-codec.ts';
 import { isVersionName, versionSubject } from '../subjects.ts';
 import { listedFieldsOf, type ListedFields } from '../view/listed-fields.ts';
-import { withPosition } from '../view/listing.ts';
 import {
   newestVersion,
   scanVersions,
@@ -44,7 +43,7 @@ interface Revision {
 
 export type VersionTable = ReturnType<typeof versionTable>;
 
-export function versionTable({ log, view, read, catchUp }: TableParts) {
+export function versionTable({ log, view, read, catchUp, list }: TableParts) {
   return {
     /** An archived version. */
     get: async (address: VersionAddress): Promise<Versioned<ObjectRecord> | undefined> =>
@@ -86,16 +85,15 @@ export function versionTable({ log, view, read, catchUp }: TableParts) {
         condition,
       }),
 
+    /** For maintenance. When it resolves, the other tables of the view have every earlier commit too. */
     list: async (query: VersionQuery): Promise<VersionPage> => {
       await catchUp();
       return view.read((tables) => scanVersions(tables, query));
     },
 
     /** The same page with only the fields that S3 listings show. */
-    listBriefly: async (query: VersionQuery): Promise<VersionPage<ListedFields>> => {
-      await catchUp();
-      return view.read((tables) => withPosition(scanVersionsAs(listedFieldsOf, tables, query), tables));
-    },
+    listBriefly: (query: VersionQuery): Promise<VersionPage<ListedFields>> =>
+      list(query, (tables) => scanVersionsAs(listedFieldsOf, tables, query)),
   };
 }
 

@@ -15,7 +15,6 @@ import { listedFieldsOf, type ListedFields } from './listed-fields.ts';
 import { bytesOf, latin1Of, type Row } from '../rows/row-group.ts';
 import { escapedKey, revisionIn, ROW_KEY_BYTES_MAX, viewKey } from '../rows/view-rows.ts';
 import type { RowGroups } from '../rows/row-groups.ts';
-import { readState } from '../rows/view-state.ts';
 import type { ViewTables } from '../rows/view-tables.ts';
 
 export interface ListedObject<Fields = ListedFields> extends Versioned<Fields> {
@@ -98,12 +97,6 @@ export function scanObjects(tables: ViewTables, query: ListQuery): ListPage {
       object: { key: decodedKey(key), record: listedFieldsOf(row), revision: revisionIn(row) },
     }),
   });
-}
-
-/** Adds the position to a page that was just read from `tables`, and so in the same transaction. */
-export function withPosition<Entry>({ entries, truncated }: Page<Entry>, tables: ViewTables): Page<Entry> {
-  const { position, appliedMs = 0 } = readState(tables.state);
-  return { entries, truncated, position: { sequence: position.applied, storedMs: appliedMs } };
 }
 
 const NOT_ASCII = /[\x80-\xff]/;

@@ -159,30 +159,19 @@ export class ViewBatch {
     const { versions, nullVersions } = this.tables;
     const isNull = name.version === NULL_VERSION;
     const nullKey = viewKey(name.bucketId, name.key);
-    const nullBefore = isNull ? nullVersions.get(nullKey) : undefined;
-    const rowKey = this.#versionRowKey(name, message) ?? nullBefore;
-    if (rowKey === undefined) return;
-    if (rowKey.length > ROW_KEY_BYTES_MAX) {
+    const place = versionPlaceOf(name, message, isNull ? nullVersions.get(nullKey) : undefined);
+    if (place === 'absent') return;
+    if (place === 'too-long') {
       this.#logger.warn('skipped an object version whose key is too long for the view', {
         subject: message.subject,
       });
       return;
     }
-    const keyBefore = nullBefore ?? rowKey;
-    const before = versions.getReplaced(keyBefore);
-    versions.set(keyBefore, undefined);
-    versions.set(rowKey, rowOf(message));
-    if (isNull) nullVersions.set(nullKey, message.payload.length === 0 ? undefined : rowKey);
+    const before = versions.getReplaced(place.before);
+    versions.set(place.before, undefined);
+    versions.set(place.after, rowOf(message));
+    if (isNull) nullVersions.set(nullKey, message.payload.length === 0 ? undefined : place.after);
     yield* this.#rename(name, before, message);
-  }
-
-  /** The row key for an archived record, or for the tombstone of a version with its own id. */
-  #versionRowKey(
-    { bucketId, version, key }: NameOf<'version'>,
-    { payload }: TailMessage,
-  ): Buffer | undefined {
-    if (version !== NULL_VERSION) return versionRowKey(bucketId, key, version);
-    return payload.length === 0 ? undefined : versionRowKey(bucketId, key, versionIdOf(payload));
   }
 
   *#gatherUpload({ bucketId, uploadId, key }: NameOf<'upload'>, message: TailMessage): Steps {
@@ -245,6 +234,22 @@ export class ViewBatch {
 /** The row of a record; `undefined` for a tombstone. */
 export function rowOf(message: TailMessage): Buffer | undefined {
   return message.payload.length === 0 ? undefined : stored(message.sequence, message.payload);
+}
+
+/**
+ * The row keys of an archived version before and after a message. They differ only for the `null` version,
+ * which is sorted by the id in its record. `nullRowKey` is where that version is stored now.
+ */
+export function versionPlaceOf(
+  { bucketId, version, key }: NameOf<'version'>,
+  { payload }: TailMessage,
+  nullRowKey: Buffer | undefined,
+): { readonly before: Buffer; readonly after: Buffer } | 'absent' | 'too-long' {
+  let after = nullRowKey;
+  if (version !== NULL_VERSION) after = versionRowKey(bucketId, key, version);
+  else if (payload.length > 0) after = versionRowKey(bucketId, key, versionIdOf(payload));
+  if (after === undefined) return 'absent';
+  return after.length > ROW_KEY_BYTES_MAX ? 'too-long' : { before: nullRowKey ?? after, after };
 }
 
 /** An unreadable upload must not block the view. It is reported when a request reads it. */

@@ -1,12 +1,13 @@
 // Versions in the metadata plane over one real nats-server: what `objects/` relies on.
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { jetstreamManager } from '@nats-io/jetstream';
 
 import type { ObjectRecord } from '../../../src/contracts/records.ts';
 import { composeVersionId } from '../../../src/base/core/ids.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { versionName } from '../../../src/metadata/subjects.ts';
+import { ViewWriter } from '../../../src/metadata/view/view-writer.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import type { ObjectAddress } from '../../../src/metadata/tables/object-table.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';
@@ -104,6 +105,23 @@ describe('versions', () => {
     await write(one, address);
     expect((await one.objects.list(all)).entries).toHaveLength(1);
     expect(await namesIn(one, 'marked')).toHaveLength(3);
+  });
+
+  test('a listing shows the writes of another node without a transaction of the view', async () => {
+    const one = (await planes.open(nats.urls, 1)).plane;
+    const two = (await planes.open(nats.urls, 2)).plane;
+    const all = { bucketId: 'unwritten', prefix: '', delimiter: '', limit: 10 };
+    const flush = jest.spyOn(ViewWriter.prototype, 'flush').mockReturnValue(undefined);
+    try {
+      for (const key of ['b', 'a', 'b']) await write(one, { bucketId: all.bucketId, key });
+      const { entries, position } = await two.objects.list({ ...all, after: '' });
+      expect(entries.map(({ object }) => object.key)).toEqual(['a', 'b']);
+      expect(position.sequence).toBeGreaterThanOrEqual(entries[1].object.revision);
+      const versions = await two.versions.listBriefly({ ...all, keyMarker: '', versionMarker: '' });
+      expect(versions.entries.map(({ version }) => version.isLatest)).toEqual([true, true, false]);
+    } finally {
+      flush.mockRestore();
+    }
   });
 
   test('sixteen writers of one key on two nodes neither lose nor duplicate a version', async () => {

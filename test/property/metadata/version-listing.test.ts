@@ -16,6 +16,8 @@ import {
   type VersionPage,
   type VersionQuery,
 } from '../../../src/metadata/view/version-listing.ts';
+import { scanObjects } from '../../../src/metadata/view/listing.ts';
+import { withUnwritten } from '../../../src/metadata/view/unwritten-rows.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
@@ -27,6 +29,11 @@ let directory: string;
 let view: View;
 let sequence = 0;
 let buckets = 0;
+/** The messages that were delivered. While `isDelayed`, the view gets them only from `write`. */
+let delivered = [];
+let isDelayed = false;
+
+const write = () => view.apply({ messages: delivered, applied: sequence, safe: sequence });
 
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'predastore-test-versions-'));
@@ -103,7 +110,8 @@ class Model {
     for (const [subject, record] of messages) {
       sequence += 1;
       const payload = record === undefined ? Buffer.alloc(0) : encodeObject(record);
-      await view.apply({ messages: [{ subject, payload, sequence }], applied: sequence, safe: sequence });
+      delivered = [...(isDelayed ? delivered : []), { subject, payload, sequence }];
+      if (!isDelayed) await write();
       this.check();
     }
   }
@@ -182,6 +190,33 @@ describe('listing versions', () => {
         expect(listed).toEqual(model.list(asked));
       }),
       { numRuns: 60 },
+    );
+  });
+
+  test('messages that wait for a transaction are listed as the view will list them', async () => {
+    const writer = { unwrittenAfter: (applied) => delivered.filter((one) => one.sequence > applied) };
+    const pagesOf = (tables, query) => {
+      const pages = [scanVersions(tables, query)];
+      while (pages.at(-1).truncated) pages.push(scanVersions(tables, { ...query, ...nextOf(pages.at(-1)) }));
+      return [pages, ['', 'a', 'b/'].map((after) => scanObjects(tables, { ...query, after }))];
+    };
+    await fc.assert(
+      fc.asyncProperty(history, fc.nat(30), question, fc.nat(4), async (writes, stored, asked, limit) => {
+        const [model, other] = [new Model(), new Model()];
+        for (const [at, [key, step]] of writes.entries()) {
+          isDelayed = at >= stored % writes.length;
+          await model.apply(key, step);
+          await other.apply(key, 'put');
+        }
+        const query = model.query({ ...asked, prefix: asked.prefix.slice(0, 1), limit: limit + 1 });
+        const { tables, position } = withUnwritten(view.tables, writer, query);
+        const early = pagesOf(tables, query);
+        isDelayed = false;
+        await write();
+        expect(early).toEqual(pagesOf(view.tables, query));
+        expect(position.sequence).toBe(sequence);
+      }),
+      { numRuns: 80 },
     );
   });
 
