@@ -30,7 +30,7 @@ export interface DeletedBucket extends Pick<BucketRecord, 'id' | 'name' | 'accou
 
 /** All as of the local view. */
 export interface UsageTable {
-  /** Lags behind acknowledged writes by a fraction of a second, unless `catchUp` was awaited. */
+  /** Lags behind acknowledged writes by up to a few seconds, unless `catchUp` was awaited. */
   of(bucketId: string): Usage;
   /** Resolves when the table has every write that was acknowledged before the call. */
   catchUp(): Promise<void>;

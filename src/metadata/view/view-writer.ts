@@ -1,8 +1,10 @@
 // Buffers the messages that the stream delivers and writes them to the view in few transactions (group
 // commit).
 //
-// A transaction costs an fsync and about a third of a millisecond of CPU, however small it is. The writer
-// therefore delays a batch until more messages arrive, unless a caller such as a listing waits for it.
+// No acknowledgement waits for these transactions, because the stream delivers a message again after a crash.
+// But they share the disk with the syncs for which requests do wait, and even a small one writes a dozen
+// scattered pages. The writer therefore pauses after each transaction, in proportion to the time that it
+// took, unless a caller waits for the rows or the buffer has become large.
 //
 // Invariants:
 //   1. Batches reach the view in order. A failed batch is retried, and no later one overtakes it.
@@ -19,13 +21,22 @@ import type { Timer } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { View } from './view.ts';
 
+/** A message is buffered for this many times the duration of a transaction, within the next two limits. */
+const DELAY_FACTOR = 40;
+const DELAY_MS_MIN = 250;
+/** Also the delay while a snapshot is open, when no page is reused and every transaction extends the file. */
+const DELAY_MS_MAX = 5_000;
 /**
- * How long a message is buffered so that others can share its transaction. After a crash it is delivered
- * again.
+ * Messages are written without a delay once their transaction is expected to take this long, because the
+ * syncs of requests wait behind it. In a large view, each message may change two pages of its own.
  */
-const FLUSH_DELAY_MS = 250;
-/** The delay while a snapshot is open: no page is reused then, and even a small transaction writes dozens. */
-const SNAPSHOT_FLUSH_DELAY_MS = 5_000;
+const TRANSACTION_MS = 1_500;
+/** The limits of that number of messages. The upper one bounds the wait if the estimate is wrong. */
+const FLUSH_MESSAGES_MIN = 128;
+const FLUSH_MESSAGES_MAX = 512;
+/** After a pause of this length, the next messages may be for other keys, so the estimate begins again. */
+const PAUSE_MS = 1_000;
+const AVERAGED_TRANSACTIONS = 4;
 const RETRY_MS = 500;
 /** A transaction that has taken this long, or has failed this often in a row, counts as stalled. */
 export const STALLED_MS = 30_000;
@@ -54,6 +65,11 @@ export class ViewWriter {
   #position: TailPosition;
   #lastMessage: TailMessage | undefined;
   #writingSinceMs = 0;
+  /** The moving average of the time that a transaction takes. */
+  #transactionMs = 0;
+  #flushMessages = FLUSH_MESSAGES_MIN;
+  /** When the last message arrived or the last transaction ended. */
+  #activeMs = 0;
   #failures = 0;
   #failure = '';
   #flushTimer: Timer | undefined;
@@ -70,6 +86,7 @@ export class ViewWriter {
 
   /** Accepts a batch. Resolves at once, or when the buffer has room again. */
   add(batch: TailBatch): Promise<void> {
+    this.#noteArrival();
     this.#noteIncomplete(batch);
     this.#lastMessage = batch.messages.at(-1);
     this.#messages.push(...batch.messages);
@@ -138,14 +155,18 @@ export class ViewWriter {
     });
   }
 
-  /** Writes at once if a caller waits or a full batch is buffered, and otherwise after the batching delay. */
+  /** Writes at once if a caller waits or many messages are buffered, and otherwise after the delay. */
   #writeInTime(): void {
-    const { awaited, clock, view } = this.#options;
-    if (awaited() || this.#messages.length >= TAIL_BATCH_MESSAGES) this.flush();
-    else
-      this.#flushTimer ??= clock.after(view.hasSnapshots ? SNAPSHOT_FLUSH_DELAY_MS : FLUSH_DELAY_MS, () =>
-        this.flush(),
-      );
+    const { awaited, clock } = this.#options;
+    if (awaited() || this.#messages.length >= this.#flushMessages) this.flush();
+    else if (this.#writing === undefined)
+      this.#flushTimer ??= clock.after(this.#delayMs(), () => this.flush());
+  }
+
+  #delayMs(): number {
+    if (this.#options.view.hasSnapshots) return DELAY_MS_MAX;
+    const delayMs = Math.round(DELAY_FACTOR * this.#transactionMs);
+    return Math.min(DELAY_MS_MAX, Math.max(DELAY_MS_MIN, delayMs));
   }
 
   /** Discards the buffered messages and switches to another view: `replace` empties or exchanges the file. */
@@ -195,6 +216,7 @@ export class ViewWriter {
     this.#writingSinceMs = clock.monotonicMs();
     try {
       await view.apply({ messages, incomplete: this.#incomplete, ...position });
+      this.#noteCost(messages.length);
       this.#inTransaction = [];
       this.transactions += 1;
       this.#failures = 0;
@@ -212,6 +234,21 @@ export class ViewWriter {
       this.#messages = messages.concat(this.#messages);
       await clock.sleep(RETRY_MS, this.#closing.signal);
     }
+  }
+
+  #noteArrival(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (nowMs - this.#activeMs > PAUSE_MS && this.#writing === undefined)
+      this.#flushMessages = FLUSH_MESSAGES_MIN;
+    this.#activeMs = nowMs;
+  }
+
+  #noteCost(messages: number): void {
+    this.#activeMs = this.#options.clock.monotonicMs();
+    const durationMs = this.#activeMs - this.#writingSinceMs;
+    this.#transactionMs += (durationMs - this.#transactionMs) / AVERAGED_TRANSACTIONS;
+    const fitting = (messages * TRANSACTION_MS) / Math.max(1, durationMs);
+    this.#flushMessages = Math.min(FLUSH_MESSAGES_MAX, Math.max(FLUSH_MESSAGES_MIN, fitting));
   }
 
   /** Whether the view lacks something that may be written now. */

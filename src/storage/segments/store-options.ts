@@ -76,7 +76,7 @@ export type CheckedOptions = Required<Omit<SegmentStoreOptions, Optional>> &
   Pick<SegmentStoreOptions, Optional>;
 
 const OPEN_FILES_MAX = 256;
-const LATENESS: IndexFlushLimits = { msMax: 1000, rowsMax: 512 };
+const LATENESS: IndexFlushLimits = { msMax: 5000, rowsMax: 2048 };
 /** Shorter shards share writes, and would waste more than a hundredth of the disk on whole pages. */
 const DIRECT_BYTES_MIN = 256 * 1024;
 /** Enough for a range of one cell at any offset. */

@@ -96,7 +96,7 @@ test('messages that arrive during a write wait for a batch, and are written when
   await turn();
   await add(3);
   expect(sizes).toEqual([1]);
-  await clock.advance(1_000);
+  await clock.advance(5_000);
   expect(sizes).toEqual([1, 2]);
   await add(4);
   const closed = writer.close();
@@ -155,4 +155,43 @@ test('a reset that fails during a write does not move the position of the view b
   await writer.add({ messages: [], applied: 1, safe: 1 });
   await writer.close();
   expect(positions).toEqual([5, 2]);
+});
+
+/** Delivers `rate` messages a second for a minute. A transaction takes `costMs(messages, seconds)`. */
+async function transactionsOn(costMs, rate, pauseAtS = Infinity) {
+  const clock = new TestClock();
+  const durationsMs = [];
+  const view = {
+    position: { applied: 0, safe: 0 },
+    apply: async ({ messages, applied, safe }) => {
+      durationsMs.push(costMs(messages.length, clock.monotonicMs() / 1_000));
+      await clock.sleep(durationsMs.at(-1));
+      view.position = { applied, safe };
+    },
+  };
+  const writer = new ViewWriter({ view, clock, logger: silentLogger, awaited: () => false, written() {} });
+  for (let sequence = 1; sequence <= 60 * rate; sequence += 1) {
+    await writer.add({
+      messages: [{ subject: `s${sequence}`, sequence }],
+      applied: sequence,
+      safe: sequence,
+    });
+    await clock.advance(sequence === pauseAtS * rate ? 10_000 : 1_000 / rate);
+  }
+  return durationsMs;
+}
+
+test('transactions take a small part of a slow disk, and stay frequent on a fast one', async () => {
+  expect((await transactionsOn(() => 150, 10)).length).toBeLessThan(16);
+  expect((await transactionsOn(() => 2, 10)).length).toBeGreaterThan(180);
+});
+
+test('no transaction occupies a slow disk for long if every message changes pages of its own', async () => {
+  const durationsMs = await transactionsOn((messages) => 150 + 15 * messages, 50);
+  expect(Math.max(...durationsMs)).toBeLessThan(2_500);
+});
+
+test('cheap transactions before a pause do not make the first one after it large', async () => {
+  const costMs = (messages, seconds) => 150 + (seconds < 39 ? 0 : 15 * messages);
+  expect(Math.max(...(await transactionsOn(costMs, 50, 30)))).toBeLessThan(2_500);
 });

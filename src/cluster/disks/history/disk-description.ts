@@ -13,7 +13,7 @@ import { DiskCipher } from '../../../storage/disks/disk-cipher.ts';
 import { isDiskList, parseRecord, recordText, type DiskList } from '../../../storage/disks/disk-records.ts';
 
 export const DESCRIPTION_FILE = 'description.json';
-/** A description is written within this time of a change. */
+/** A description is written within this time of a change of the view. */
 export const DESCRIPTION_DELAY_MS = 5_000;
 const NODE_KEY_CONTEXT = Buffer.from('node.key');
 
