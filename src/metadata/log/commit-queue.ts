@@ -9,31 +9,46 @@
 //
 // So the tries wait here instead. A few of them may be in flight alone. When more are waiting, they leave as
 // a "group": one atomic batch, whose commits share their syncs (commit-sender.ts). Only one group is in
-// flight, and the next one collects the tries that arrive meanwhile, so groups grow with the load and need no
-// timer. The queue has no limit of its own, because each try belongs to a request or a task, whose number
-// admission control bounds.
+// flight, and the next one collects the tries that arrive meanwhile, so groups grow with the load. The queue
+// has no limit of its own, because each try belongs to a request or a task, whose number admission control
+// bounds.
+//
+// That is not enough for a few writers on a slow disk with one replica. Their tries arrive one by one, so
+// each would keep taking a sync of its own. If the tries that were just in the queue together would have been
+// cheaper as a group, the queue therefore "gathers": it holds new tries until as many are waiting again, or
+// until the time of a few groups has passed since the last answer.
 //
 // Sending everything in groups would be simpler, but slower under light load. A server with one replica needs
-// six syncs for a batch of any size, and one for a single message. A replicated stream already shares its
-// syncs between requests, so a group saves it only CPU time.
+// six to nine syncs for a batch of any size, and one for a single message. A replicated stream already shares
+// its syncs between requests, so a group saves it only CPU time.
 //
 // Invariants:
-//   1. A try that finds the queue idle is sent at once.
+//   1. A try that finds the queue idle is sent at once. A lone writer never makes the queue gather.
 //   2. Groups and single tries do not take each other's room, so neither kind starves the other.
 //   3. Retries leave first, because their deadlines are running. They form groups of their own, so that a new
 //      commit which the stream refuses cannot defeat them again.
 
 import { present } from '../../base/core/assert.ts';
+import type { Clock, Timer } from '../../base/platform/clock.ts';
 
 /** The syncs that single tries may have in flight. With a group, they take 1.4 s if each takes 100 ms. */
 const SINGLE_SYNCS_MAX = 8;
 /** A replicated stream shares its syncs, so there a group only saves CPU time, and adds a round trip. */
 const REPLICATED_SINGLES_MAX = 32;
-/** A server with one replica stages a batch in a new file store, so a batch of any size takes this many. */
+/** A server with one replica stages a batch in a new file store, so any batch takes at least this many. */
 const BATCH_SYNCS = 6;
 /** By default, a server refuses a batch of more than 1,000 messages. */
 const GROUP_MESSAGES_MAX = 500;
 const GROUP_BYTES_MAX = 1024 * 1024;
+/** With faster syncs, CPU time limits the writers, and gathering would only delay them. */
+const SLOW_SYNC_MS = 2;
+/** The number of requests over which the time of a sync is averaged. */
+const AVERAGED_REQUESTS = 16;
+/** In a group of this size, the syncs already cost each commit little. */
+const GATHERED_TRIES_MAX = 64;
+/** The longest wait for more tries, in the time of so many batches, and as a small part of their deadline. */
+const GATHER_BATCHES = 3;
+const GATHER_MS_MAX = 500;
 
 interface QueuedTry {
   readonly places: readonly { readonly subject: string; readonly record: Uint8Array | undefined }[];
@@ -47,6 +62,7 @@ interface QueueParts<Try extends QueuedTry, Outcome> {
   /** Whether the try is an atomic batch even when it goes alone. */
   readonly isBatch: (one: Try) => boolean;
   readonly hasOneReplica: () => boolean;
+  readonly clock: Clock;
 }
 
 /** The tries in the order of their arrival, each with the function that settles it. */
@@ -59,20 +75,57 @@ export class CommitQueue<Try extends QueuedTry, Outcome> {
   readonly #singles = new Set<Try>();
   #singleSyncs = 0;
   #group: readonly Try[] | undefined;
+  /** The average time that the server has needed for a sync. */
+  #syncMs = 0;
+  #answeredMs = -Infinity;
+  #gathering: { readonly tries: number; readonly timer: Timer } | undefined;
 
   constructor(parts: QueueParts<Try, Outcome>) {
     this.#parts = parts;
   }
 
-  /** Tries wait only while others are in flight. */
+  /** Tries wait only while others are in flight or expected. */
   get isIdle(): boolean {
-    return this.#singles.size === 0 && this.#group === undefined;
+    return this.#singles.size === 0 && this.#group === undefined && this.#gathering === undefined;
   }
 
   send(one: Try, isRetry: boolean): Promise<Outcome> {
     const isNext = this.#group === undefined && this.#retries.size + this.#firstTries.size === 0;
-    if (isNext && this.#fits(one)) return this.#sendAlone(one);
-    return new Promise((resolve) => (isRetry ? this.#retries : this.#firstTries).set(one, resolve));
+    if (isNext && this.#gathering === undefined && this.#fits(one)) return this.#sendAlone(one);
+    return new Promise((resolve) => {
+      (isRetry ? this.#retries : this.#firstTries).set(one, resolve);
+      if (this.#gathering !== undefined && this.#group === undefined) this.#sendWaiting();
+    });
+  }
+
+  /** Call it when a request is answered, while its tries still count as in flight. */
+  #noteAnswer(sentMs: number, syncs: number): void {
+    const { clock, hasOneReplica } = this.#parts;
+    if (!hasOneReplica()) return;
+    // The server stores one request at a time, so it began this one when it had answered the previous one.
+    const begunMs = Math.max(sentMs, this.#answeredMs);
+    this.#answeredMs = clock.monotonicMs();
+    this.#syncMs += ((this.#answeredMs - begunMs) / syncs - this.#syncMs) / AVERAGED_REQUESTS;
+    if (this.#syncMs < SLOW_SYNC_MS) return;
+    // Of the tries for one subject, only one can join a group.
+    const queued = [...this.#singles, ...(this.#group ?? []), ...this.#firstTries.keys()];
+    const members = [...new Map(queued.map((one) => [one.places[0]?.subject, one])).values()];
+    if (members.reduce((sum, one) => sum + this.#syncsOf(one), 0) <= SINGLE_SYNCS_MAX) return;
+    const tries = Math.min(GATHERED_TRIES_MAX, Math.max(members.length, this.#gathering?.tries ?? 0));
+    const waitMs = Math.round(Math.min(GATHER_MS_MAX, GATHER_BATCHES * BATCH_SYNCS * this.#syncMs));
+    this.#gathering?.timer.cancel();
+    this.#gathering = {
+      tries,
+      timer: clock.after(waitMs, () => {
+        this.#endGathering();
+        this.#sendWaiting();
+      }),
+    };
+  }
+
+  #endGathering(): void {
+    this.#gathering?.timer.cancel();
+    this.#gathering = undefined;
   }
 
   #syncsOf(one: Try): number {
@@ -88,9 +141,11 @@ export class CommitQueue<Try extends QueuedTry, Outcome> {
     const syncs = this.#syncsOf(one);
     this.#singles.add(one);
     this.#singleSyncs += syncs;
+    const sentMs = this.#parts.clock.monotonicMs();
     try {
       return await this.#parts.sendAlone(one);
     } finally {
+      this.#noteAnswer(sentMs, syncs);
       this.#singles.delete(one);
       this.#singleSyncs -= syncs;
       this.#sendWaiting();
@@ -99,19 +154,24 @@ export class CommitQueue<Try extends QueuedTry, Outcome> {
 
   async #sendGroup(group: readonly Try[]): Promise<readonly Outcome[]> {
     this.#group = group;
+    const sentMs = this.#parts.clock.monotonicMs();
     try {
       return await this.#parts.sendGroup(group);
     } finally {
+      this.#noteAnswer(sentMs, BATCH_SYNCS);
       this.#group = undefined;
       this.#sendWaiting();
     }
   }
 
   #sendWaiting(): void {
-    const lists = [this.#retries, this.#firstTries];
-    for (const waiting of lists) if (this.#group === undefined && waiting.size > 1) this.#startGroup(waiting);
-    for (const waiting of lists) {
-      const waitsForGroup = waiting === this.#firstTries && this.#group !== undefined;
+    if (this.#group === undefined) this.#startGroup(this.#retries);
+    if (this.#group === undefined && this.#firstTries.size >= (this.#gathering?.tries ?? 0)) {
+      this.#endGathering();
+      this.#startGroup(this.#firstTries);
+    }
+    for (const waiting of [this.#retries, this.#firstTries]) {
+      const waitsForGroup = waiting === this.#firstTries && (this.#group ?? this.#gathering) !== undefined;
       const isMember = waitsForGroup ? this.#memberTest() : undefined;
       for (const [one, resolve] of waiting) {
         if (isMember?.(one) === true) continue;
@@ -122,8 +182,9 @@ export class CommitQueue<Try extends QueuedTry, Outcome> {
     }
   }
 
-  /** Does nothing if the tries fit into one round of single ones, which a fast disk stores sooner. */
+  /** Does nothing if the tries fit into one round of single ones, which the server stores sooner. */
   #startGroup(waiting: Waiting<Try, Outcome>): void {
+    if (waiting.size < 2) return;
     const isMember = this.#memberTest();
     const group: Try[] = [];
     let [messages, bytes, syncs] = [0, 0, 0];

@@ -127,6 +127,7 @@ export class MetadataLog {
       mayJoinGroup: ({ groupsLeft }) => groupsLeft > 0 && this.formsGroups,
       isBatch: ({ places }) => needBatch(places),
       hasOneReplica,
+      clock: options.clock,
     });
     this.#retries = options.metrics.counter(
       'predastore_metadata_retries_total',

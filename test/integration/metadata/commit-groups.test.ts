@@ -17,7 +17,7 @@ import { until } from '../../support/until.ts';
 const KEYS = 16;
 const LOST = { kind: 'unanswered', reason: 'lost' };
 const { append, appendBatch } = StreamClient.prototype;
-let plane, other, stores, bucket, addresses, revisions, singles, batches, singlesMax;
+let plane, other, stores, bucket, addresses, revisions, singles, batches, singlesMax, queue;
 let tests = 0;
 
 const forAll = (call) => Promise.all(addresses.map(call));
@@ -42,6 +42,7 @@ const expire = (address, at) => remove(address, { expiry: { revision: revisions[
 
 /** Calls `call` for each key while other commits keep the server busy, so that all their commits wait. */
 async function together(call) {
+  await until(() => queue.isIdle);
   let release;
   const released = new Promise((resolve) => (release = resolve));
   singles.mockImplementation(async function (message, timeoutMs) {
@@ -89,7 +90,9 @@ describe.each([
     bucket = someBucket(`bucket-${tests}`);
     await plane.buckets.put(bucket, 'absent');
     addresses = Array.from({ length: KEYS }, (_, at) => ({ bucketId: bucket.id, key: `${tests} ${at}` }));
+    const queued = jest.spyOn(CommitQueue.prototype, 'send');
     await forAll(put);
+    queue = queued.mock.contexts.at(-1);
     revisions = revisionsOf(await forAll((address) => plane.objects.get(address)));
     singles = jest.spyOn(StreamClient.prototype, 'append');
     batches = jest.spyOn(StreamClient.prototype, 'appendBatch');
@@ -101,6 +104,7 @@ describe.each([
   });
 
   test('commits that need not wait stay single messages', async () => {
+    await until(() => queue.isIdle);
     await Promise.all(addresses.slice(0, 8).map(put));
     expect(requests()).toEqual(Array(8).fill(1));
   });
