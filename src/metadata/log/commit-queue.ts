@@ -16,7 +16,7 @@
 // That is not enough for a few writers on a slow disk with one replica. Their tries arrive one by one, so
 // each would keep taking a sync of its own. If the tries that were just in the queue together would have been
 // cheaper as a group, the queue therefore "gathers": it holds new tries until as many are waiting again, or
-// until the time of a few groups has passed since the last answer.
+// until the time of a few groups has passed.
 //
 // Sending everything in groups would be simpler, but slower under light load. A server with one replica needs
 // six to nine syncs for a batch of any size, and one for a single message. A replicated stream already shares
@@ -100,27 +100,28 @@ export class CommitQueue<Try extends QueuedTry, Outcome> {
 
   /** Call it when a request is answered, while its tries still count as in flight. */
   #noteAnswer(sentMs: number, syncs: number): void {
-    const { clock, hasOneReplica } = this.#parts;
+    const { clock, hasOneReplica, mayJoinGroup } = this.#parts;
     if (!hasOneReplica()) return;
     // The server stores one request at a time, so it began this one when it had answered the previous one.
     const begunMs = Math.max(sentMs, this.#answeredMs);
     this.#answeredMs = clock.monotonicMs();
     this.#syncMs += ((this.#answeredMs - begunMs) / syncs - this.#syncMs) / AVERAGED_REQUESTS;
     if (this.#syncMs < SLOW_SYNC_MS) return;
+    const queued = [...this.#singles, ...(this.#group ?? []), ...this.#firstTries.keys()].filter(
+      mayJoinGroup,
+    );
     // Of the tries for one subject, only one can join a group.
-    const queued = [...this.#singles, ...(this.#group ?? []), ...this.#firstTries.keys()];
     const members = [...new Map(queued.map((one) => [one.places[0]?.subject, one])).values()];
     if (members.reduce((sum, one) => sum + this.#syncsOf(one), 0) <= SINGLE_SYNCS_MAX) return;
     const tries = Math.min(GATHERED_TRIES_MAX, Math.max(members.length, this.#gathering?.tries ?? 0));
-    const waitMs = Math.round(Math.min(GATHER_MS_MAX, GATHER_BATCHES * BATCH_SYNCS * this.#syncMs));
-    this.#gathering?.timer.cancel();
-    this.#gathering = {
-      tries,
-      timer: clock.after(waitMs, () => {
+    // Later answers do not extend the wait, because they may never end.
+    const timer =
+      this.#gathering?.timer ??
+      clock.after(Math.round(Math.min(GATHER_MS_MAX, GATHER_BATCHES * BATCH_SYNCS * this.#syncMs)), () => {
         this.#endGathering();
         this.#sendWaiting();
-      }),
-    };
+      });
+    this.#gathering = { tries, timer };
   }
 
   #endGathering(): void {

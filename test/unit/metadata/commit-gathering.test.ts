@@ -22,10 +22,11 @@ function slowServer({ syncMs = 10, isBatch = false, hasOneReplica = true }) {
     return tries.map(() => 'stored');
   };
   const queue = new CommitQueue({
-    sendAlone: async (one) => (await store([one], isBatch ? BATCH_SYNCS : 1))[0],
+    sendAlone: async (one) =>
+      (await store([one], isBatch || one.places[0].subject.startsWith('alone') ? BATCH_SYNCS : 1))[0],
     sendGroup: (group) => store(group, BATCH_SYNCS),
-    mayJoinGroup: () => true,
-    isBatch: () => isBatch,
+    mayJoinGroup: ({ places }) => !places[0].subject.startsWith('alone'),
+    isBatch: ({ places }) => isBatch || places[0].subject.startsWith('alone'),
     hasOneReplica: () => hasOneReplica,
     clock,
   });
@@ -78,4 +79,9 @@ test('writers of one key, which cannot form a group, wait only for each other', 
 
 test('nothing is gathered on a fast disk', async () => {
   expect((await slowServer({ syncMs: 1 })(10)).syncsEach).toBeGreaterThan(0.95);
+});
+
+test('writers that cannot join a group do not make the others wait for one', async () => {
+  const subjectOf = (writer, at) => `${writer < 2 ? 'alone' : 'plain'}.${writer}.${at}`;
+  expect((await slowServer({})(3, subjectOf)).heldMs).toBeLessThanOrEqual(2 * BATCH_SYNCS * 10);
 });
