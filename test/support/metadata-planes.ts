@@ -124,7 +124,7 @@ export async function removeClusterVersion({ plane, bus }: Pick<TestPlane, 'plan
   await (await jetstreamManager(bus.control.nats)).streams.update(METADATA_STREAM, unlimitedHistory(1));
 }
 
-/** The names on a page, prefixes as they are. */
+/** The names on a page, prefixes as they are. Afterwards the view has written every earlier commit. */
 export async function keysOf(
   plane: MetadataPlane,
   bucketId: string,
@@ -138,5 +138,6 @@ export async function keysOf(
     limit: 1000,
     ...query,
   });
+  await plane.blobs.catchUp();
   return page.entries.map((entry) => (entry.kind === 'object' ? entry.object.key : entry.prefix));
 }

@@ -15,8 +15,8 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import type { View } from '../view/view.ts';
 
-/** How long a view may take to reach the position. The rest of the request timeout is for the network. */
-const REACH_TIMEOUT_MS = 1_500;
+/** How long a view may take to reach the position: two transactions on a slow disk (view/view-writer.ts). */
+const REACH_TIMEOUT_MS = 5_000;
 /** Gives the other nodes of a slow cluster time to wait for their views and still answer. */
 const POLL_TIMEOUT_MS = REACH_TIMEOUT_MS + METADATA_REQUEST_TIMEOUT_MS;
 /** How long the remaining nodes are waited for once the answers suffice. */

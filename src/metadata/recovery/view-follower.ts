@@ -72,8 +72,8 @@ export class ViewFollower implements TailFollower {
     if (state === undefined) return trust.fenced ? undefined : position;
     if (!(await trust.isSame(state))) return undefined;
     // A new leader may report less than it knows. An append is decided by a quorum, and fences if it went
-    // backwards.
-    if (state.lastSequence < position.applied) await log.mark();
+    // backwards, also behind messages that the view has not written yet.
+    if (state.lastSequence < position.applied) await trust.check(await log.mark(), position.applied);
     await this.#checkHistory();
     if (trust.fenced) return undefined;
     const [departedTo, purgedTo] = await Promise.all([this.#departedTo(), this.#purgedTo()]);

@@ -52,7 +52,7 @@ test('new objects stop at the limit, reads and deletions go on, and truncation m
   let written = 0;
   for (; !isRefused(); written += 1) {
     expect((await plane.objects.put(address(written), RECORD, 'any')).kind).toBe('committed');
-    // Listing puts what was written into the view, which brings the next look forward.
+    // `keysOf` puts what was written into the view, which brings the next look forward.
     if (written % 4 === 0) await keysOf(plane, 'full', { limit: 1 });
     expect(written).toBeLessThan(100);
   }

@@ -28,7 +28,7 @@ const DISK_DELAYS = { onMs: 5_000, offMs: 10_000 };
 const RECOVERY_MARGIN = 1.5;
 const VIEW_DELAYS = { onMs: 2_500, offMs: 5_000 };
 const VIEW_LAG_MS_MAX = 2_000;
-/** A listing waits for up to two transactions of the view, with two syncs each. */
+/** Requests for parts of uploads wait for up to two transactions of the view, with two syncs each. */
 const SERVING_SYNC_MS_MAX = 250;
 
 export interface PaceSources
