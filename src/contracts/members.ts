@@ -1,5 +1,6 @@
 // Declares the request and reply members that several S3 operations share.
 
+import { present } from '../base/core/assert.ts';
 import {
   text,
   base64,
@@ -272,6 +273,16 @@ export const contentHeaders = {
     .optional(),
   Expires: text(8192, 'Stored and returned on reads.', HEADER_TEXT).header('expires').optional(),
 } as const;
+
+export type ContentField = 'ContentType' | keyof typeof contentHeaders;
+
+/** The members of `contentHeaders` and the media type, each with the name under which a record stores it. */
+export const STORED_HEADERS: readonly (readonly [field: ContentField, header: string])[] = [
+  ['ContentType', 'content-type'],
+  ...Object.entries(contentHeaders).map(
+    ([field, { place }]) => [field as ContentField, present(place.header, 'the name of a header')] as const,
+  ),
+];
 
 export const cannedObjectAcl = text(
   64,

@@ -177,10 +177,7 @@ export interface ObjectRecord extends ObjectProperties {
   readonly etag: string;
   /** When the record was written, by the writer's clock: ISO 8601 with milliseconds. */
   readonly modified: string;
-  /**
-   * Lower-case names: content-type, cache-control, content-disposition, content-encoding, content-language,
-   * expires.
-   */
+  /** By the lower-case names of `STORED_HEADERS` (members.ts). */
   readonly headers: Readonly<Record<string, string>>;
   /** User metadata without the `x-amz-meta-` prefix, lower-case names. */
   readonly meta: Readonly<Record<string, string>>;

@@ -4,6 +4,7 @@
 // uploads it again with its tags, ACL and encryption. The offset and the checksum in the reply reveal the old
 // content, and the new bytes become as public as the old ones.
 
+import { contentHeaders } from '../../contracts/members.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
@@ -29,8 +30,9 @@ export interface Append {
 }
 
 /** What only the request that creates an object can set. ContentType is ignored, as SDKs always send it. */
-const PROPERTY =
-  /^(Metadata|Tagging|ACL|Grant.+|ObjectLock.+|CacheControl|Content(Disposition|Encoding|Language)|Expires|WebsiteRedirectLocation)$/;
+const isProperty = (field: string): boolean =>
+  field in contentHeaders ||
+  /^(Metadata|Tagging|ACL|Grant.+|ObjectLock.+|WebsiteRedirectLocation)$/.test(field);
 
 /** Throws S3's error unless the append is allowed. Returns the cipher of the object, if it has one. */
 export async function admitAppend(
@@ -56,8 +58,7 @@ export async function admitAppend(
 
 function requireSameProperties(request: Append['request'], record: ObjectRecord): void {
   const isGiven = (value: unknown): boolean => Object.keys(value ?? {}).length > 0;
-  const [name] =
-    Object.entries(request).find(([field, value]) => PROPERTY.test(field) && isGiven(value)) ?? [];
+  const [name] = Object.entries(request).find(([field, value]) => isProperty(field) && isGiven(value)) ?? [];
   if (name !== undefined)
     throw invalidRequest(`An append keeps the properties of the object. Send the request without ${name}.`);
   const storageClass = storageClassOf(record);

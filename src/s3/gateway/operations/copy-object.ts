@@ -1,7 +1,7 @@
 // Handles CopyObject and UploadPartCopy.
 
 import { invalidSource, parseCopyRange, parseCopySource } from '../../../contracts/copy-source.ts';
-import { contentHeaders } from '../../../contracts/members.ts';
+import { STORED_HEADERS } from '../../../contracts/members.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import { isReadableBucketName } from '../../../contracts/snapshot-buckets.ts';
 import { declaredReply } from '../declared-operation.ts';
@@ -10,7 +10,7 @@ import type { GatewayReply, GatewayRequest } from '../operation.ts';
 import { checkKey } from '../request-target.ts';
 
 /** The fields that a copy inherits from its source, unless the request says REPLACE. */
-const OF_SOURCE: ReadonlySet<string> = new Set(['ContentType', 'Metadata', ...Object.keys(contentHeaders)]);
+const OF_SOURCE: ReadonlySet<string> = new Set(['Metadata', ...STORED_HEADERS.map(([field]) => field)]);
 
 export async function copyObject(request: GatewayRequest): Promise<GatewayReply> {
   const fields = readFields(request, 'CopyObject');

@@ -1,25 +1,13 @@
 // Converts an object's content headers, user metadata, storage class and website redirect between AWS's
 // fields and the stored record. It also validates object keys.
 
+import { STORED_HEADERS, type ContentField } from '../../../contracts/members.ts';
 import type { BucketRecord, ObjectProperties, ObjectRecord } from '../../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import { STORAGE_CLASS_DEFAULT, STORAGE_CLASSES } from '../../../contracts/storage-classes.ts';
 import { USER_METADATA_BYTES_MAX } from '../../../base/core/limits.ts';
 import { checkKey } from '../../gateway/request-target.ts';
 import { definedFields } from '../handler.ts';
-
-/** AWS field → header in the record. */
-const CONTENT_HEADERS = {
-  ContentType: 'content-type',
-  CacheControl: 'cache-control',
-  ContentDisposition: 'content-disposition',
-  ContentEncoding: 'content-encoding',
-  ContentLanguage: 'content-language',
-  Expires: 'expires',
-} as const;
-
-type ContentField = keyof typeof CONTENT_HEADERS;
-const CONTENT_FIELDS = Object.keys(CONTENT_HEADERS) as readonly ContentField[];
 
 export type ContentFields = Partial<Record<ContentField, string>>;
 
@@ -38,10 +26,10 @@ export function contentOf(
 
 function contentHeadersOf(request: Readonly<ContentFields>): Record<string, string> {
   const headers: Record<string, string> = {};
-  for (const field of CONTENT_FIELDS) {
+  for (const [field, header] of STORED_HEADERS) {
     const value = request[field];
     if (value === undefined || value === '') continue;
-    headers[CONTENT_HEADERS[field]] = field === 'Expires' ? httpDateOf(value) : value;
+    headers[header] = field === 'Expires' ? httpDateOf(value) : value;
   }
   return headers;
 }
@@ -49,8 +37,8 @@ function contentHeadersOf(request: Readonly<ContentFields>): Record<string, stri
 /** The content headers of a record, as fields of a reply. */
 export function contentFieldsOf(record: ObjectRecord): ContentFields & { ContentType: string } {
   const fields: ContentFields & { ContentType: string } = { ContentType: CONTENT_TYPE_DEFAULT };
-  for (const field of CONTENT_FIELDS) {
-    const value = record.headers[CONTENT_HEADERS[field]];
+  for (const [field, header] of STORED_HEADERS) {
+    const value = record.headers[header];
     if (value !== undefined) fields[field] = value;
   }
   return fields;

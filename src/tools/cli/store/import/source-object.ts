@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { PredastoreError } from '../../../../base/core/errors.ts';
 import { USER_METADATA_BYTES_MAX } from '../../../../base/core/limits.ts';
 import { systemClock } from '../../../../base/platform/clock.ts';
+import { STORED_HEADERS } from '../../../../contracts/members.ts';
 import type { MethodInput, MethodOutput } from '../../../../net/client/index.ts';
 import { given, headerValue, receivedMetadata } from '../../../../s3/gateway/header-text.ts';
 import { YEAR_1990_MS, type ListedEntry } from './listed-entries.ts';
@@ -92,19 +93,17 @@ function contentOf(headers: IncomingHttpHeaders, timeMs: number | undefined): Pr
     if (Buffer.byteLength([...metadata, time].flat().join('')) <= USER_METADATA_BYTES_MAX) all.set(...time);
   }
   return given({
-    ContentType: headerValue(headers, 'content-type'),
-    CacheControl: headerValue(headers, 'cache-control'),
-    ContentDisposition: headerValue(headers, 'content-disposition'),
-    ContentEncoding: headerValue(headers, 'content-encoding'),
-    ContentLanguage: headerValue(headers, 'content-language'),
-    Expires: headerValue(headers, 'expires'),
+    ...Object.fromEntries(STORED_HEADERS.map(([field, header]) => [field, headerValue(headers, header)])),
     Metadata: all.size === 0 ? undefined : Object.fromEntries(all),
     StorageClass: KEPT_CLASS.exec(headerValue(headers, 'x-amz-storage-class') ?? '')?.[0],
     WebsiteRedirectLocation: headerValue(headers, 'x-amz-website-redirect-location'),
   });
 }
 
-const HEADERS = ['CacheControl', 'ContentDisposition', 'ContentEncoding', 'ContentLanguage'] as const;
+/** The type is compared separately, and stores rewrite the date in Expires. */
+const HEADERS = STORED_HEADERS.flatMap(([field]) =>
+  field === 'ContentType' || field === 'Expires' ? [] : field,
+);
 /** What stores answer for an object that was written without a type. */
 const NO_TYPE = /^(binary|application)\/octet-stream$/;
 
