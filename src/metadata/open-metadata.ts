@@ -73,6 +73,8 @@ export interface MetadataOptions
   readonly serverStorage?: () => Promise<readonly ServerStorage[]>;
   /** The disk under the NATS server of this node, if it has one. */
   readonly serverDisk?: () => Promise<SpaceStat>;
+  /** The memory that this node shares with that server. Default: unknown. */
+  readonly memoryBytes?: number;
   /** The number of messages that the stream keeps. Older records exist only in the nodes' views. */
   readonly streamMessages?: number;
   /**

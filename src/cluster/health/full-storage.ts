@@ -17,6 +17,7 @@ const TRUNCATE = 'Start the nodes that are down, so that the cluster can truncat
 const METADATA_REMEDIES: Readonly<Record<string, string>> = {
   disk: 'Free space on the disks that hold the metadata.',
   server: `${TRUNCATE}, or raise the file store limit of the NATS servers ([nats] max_file_store_bytes) and restart them.`,
+  memory: `${TRUNCATE}, or add memory to the smallest metadata member.`,
   account: `${TRUNCATE}, or raise the storage limit of its NATS account.`,
   stream: `${TRUNCATE}, or raise the size limit of the stream.`,
 };
@@ -47,7 +48,7 @@ const finding = declareFindings({
   'metadata-nearly-full': {
     severity: 'warning',
     meaning: 'The metadata storage is nearly full.',
-    remedy: 'Free space on its disk, or raise the limit of its NATS server.',
+    remedy: 'Start the nodes that are down, free space on its disk, or raise the limit of its NATS server.',
     check: 'disks',
   },
   'disk-nearly-full': {

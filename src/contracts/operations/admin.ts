@@ -66,7 +66,7 @@ export const adminStatus = operation('AdminStatus', {
     ).optional(),
     metadata_limit_reached: text(
       64,
-      'The limit at which it refuses new objects: `disk`, `server`, `account`, `stream` or `unknown`; absent if it accepts them.',
+      'The limit at which it refuses new objects: `disk`, `memory`, `server`, `account`, `stream` or `unknown`; absent if it accepts them.',
     ).optional(),
     version: text(255, 'Version of the software.').optional(),
     commit: text(64, 'Commit that it was built from; absent if unknown, as before 0.4.0.').optional(),

@@ -47,8 +47,8 @@ const FULLNESS_MAX = { change: 1.6, deletion: 1.9 } as const;
 
 /** One storage limit, and the usage against it. */
 export interface CapacityReading {
-  /** What the limit applies to: a NATS server, our account, the stream, or the disks of the servers. */
-  readonly of: 'server' | 'account' | 'stream' | 'disk';
+  /** What the limit applies to: a NATS server, our account, the stream, or the servers' disks or memory. */
+  readonly of: 'server' | 'account' | 'stream' | 'disk' | 'memory';
   readonly usedBytes: number;
   /** New objects are refused at this usage. */
   readonly limitBytes: number;

@@ -8,6 +8,14 @@ import { readingOf, reserveOf, type CapacityReading } from '../log/metadata-capa
 import type { ServerDisks } from './server-disks.ts';
 import { METADATA_STREAM } from '../subjects.ts';
 
+/**
+ * The memory that a machine needs for each subject of the stream. Its server keeps about half of this in use,
+ * and the rest is for s3d and the garbage collectors.
+ */
+const MEMORY_PER_SUBJECT_BYTES = 1_400;
+/** Changes and deletions of truncated records add subjects too. */
+const MEMORY_RESERVE_SHARE = 1 / 10;
+
 export interface ReadingSources {
   readonly admin: Pick<StreamAdmin, 'look' | 'accountStorage'>;
   /** The number of replicas that the stream should have. */
@@ -41,6 +49,14 @@ export async function readCapacity(sources: ReadingSources): Promise<readonly Ca
   const streamBytes = typeof stream === 'string' ? 0 : stream.bytes;
   if (typeof stream !== 'string' && Number.isFinite(stream.bytesMax))
     readings.push(readingOf('stream', streamBytes, stream.bytesMax));
+  // Truncation keeps the stream below this limit, unless too many nodes are absent for it to run.
+  if (typeof stream !== 'string' && Number.isFinite(disks.smallestMemoryBytes))
+    readings.push({
+      of: 'memory',
+      usedBytes: stream.subjectCount * MEMORY_PER_SUBJECT_BYTES,
+      limitBytes: disks.smallestMemoryBytes,
+      reserveBytes: disks.smallestMemoryBytes * MEMORY_RESERVE_SHARE,
+    });
   if (Number.isFinite(account.limitBytes))
     readings.push(readingOf('account', account.usedBytes, account.limitBytes));
   if (Number.isFinite(fileStoreBytes))

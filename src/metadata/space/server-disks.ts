@@ -1,4 +1,5 @@
-// Exchanges disk usage between the nodes that run an embedded NATS server. The host supplies the measurement.
+// Exchanges the disk usage and the size of the memory between the nodes that run an embedded NATS server.
+// The host supplies the measurements.
 //
 // When its disk is full, nats-server disables JetStream until it is restarted. The cluster tolerates the loss
 // of a server but not of its quorum, so the reading that counts is that of the fullest disk among the
@@ -15,30 +16,43 @@ import { metadataRoomOf } from '../../base/platform/space-account.ts';
 import type { CapacityReading } from '../log/metadata-capacity.ts';
 
 const size: Check<number> = is((value) => typeof value === 'number');
-/** Releases up to 0.5.0 do not send `totalBytes`. */
+/** Releases up to 0.5.0 do not send `totalBytes`, and those up to 0.7.0 do not send `memoryBytes`. */
 const DISK_USAGE = new PeerNotice(
   's3.room',
-  json(fields({ usedBytes: size, limitBytes: size }, { totalBytes: size })),
+  json(fields({ usedBytes: size, limitBytes: size }, { totalBytes: size, memoryBytes: size })),
 );
 /** Three checks of metadata-capacity.ts. If a node is silent for longer, its server may be gone too. */
 const REPORT_TTL_MS = 30_000;
 const ALLOWANCE_BYTES_MAX = 10 * 1024 * MIB;
+
+interface ServerSet {
+  readonly servers: number;
+  /** Whether this node runs one. */
+  readonly hasOwn: boolean;
+  /** The nodes that run one, if they are known. */
+  readonly nodes?: readonly NodeId[];
+}
 
 export interface ServerDisksOptions {
   readonly connection: BusConnection;
   readonly self: NodeId;
   /** How many servers there are. */
   readonly servers: number;
-  /** If the set of servers can change: returns their current number, and whether this node runs one. */
-  readonly members?: (() => { readonly servers: number; readonly hasOwn: boolean }) | undefined;
+  /** If the set of servers can change: returns the current one. */
+  readonly members?: (() => ServerSet) | undefined;
   /** The disk under the server of this node, if it has one. */
   readonly ownDisk: (() => Promise<SpaceStat>) | undefined;
+  /** The memory of this node, which it shares with its server. */
+  readonly memoryBytes?: number;
   /** The size limit of the metadata. Free disk space beyond it is ignored. */
   readonly limitBytes: number;
   readonly clock: Clock;
 }
 
-type Disk = Pick<CapacityReading, 'usedBytes' | 'limitBytes'> & { readonly totalBytes?: number };
+type Disk = Pick<CapacityReading, 'usedBytes' | 'limitBytes'> & {
+  readonly totalBytes?: number;
+  readonly memoryBytes?: number;
+};
 
 export class ServerDisks {
   readonly #options: ServerDisksOptions;
@@ -57,16 +71,28 @@ export class ServerDisks {
     return Math.min(...[...this.#disks.values()].map(({ totalBytes = Infinity }) => totalBytes));
   }
 
+  /** Like `smallestBytes`, for the memory of the machines. */
+  get smallestMemoryBytes(): number {
+    return Math.min(...[...this.#disks.values()].map(({ memoryBytes = Infinity }) => memoryBytes));
+  }
+
   /**
    * Measures this node's disk and publishes the result. Returns the deciding reading, if enough servers have
    * reported.
    */
   async read(): Promise<CapacityReading | undefined> {
-    const { connection, self, limitBytes, clock, members } = this.#options;
-    const { servers, hasOwn } = members?.() ?? { servers: this.#options.servers, hasOwn: true };
+    const { connection, self, limitBytes, memoryBytes, clock, members } = this.#options;
+    const { servers, hasOwn, nodes }: ServerSet = members?.() ?? {
+      servers: this.#options.servers,
+      hasOwn: true,
+    };
+    for (const node of this.#disks.keys()) if (nodes?.includes(node) === false) this.#disks.delete(node);
     const ownDisk = hasOwn ? this.#options.ownDisk : undefined;
     if (ownDisk !== undefined) {
-      const disk = diskOf(await ownDisk(), limitBytes);
+      const disk = {
+        ...diskOf(await ownDisk(), limitBytes),
+        ...(memoryBytes !== undefined && { memoryBytes }),
+      };
       DISK_USAGE.announce(connection, self, disk);
       this.#disks.set(self, { ...disk, seenMs: clock.monotonicMs() });
     }

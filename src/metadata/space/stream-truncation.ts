@@ -5,7 +5,8 @@
 // after a crash. A node that lacks truncated records fetches the view of another node
 // (recovery/view-transfer.ts). log/metadata-log.ts handles commits that replace a truncated record.
 //
-// The node with the lowest id among those that make progress truncates. Two nodes at once do no harm.
+// The node with the lowest id among those that make progress truncates, and so does any node that sees low
+// capacity, because the others may not know its limit. Two nodes at once do no harm.
 //
 // Invariants:
 //   T1. A record is truncated only when a majority of the nodes has it on disk, in views with equal digests.
@@ -14,7 +15,8 @@
 //       removed first, which guards rely on (log/guards.ts).
 //   T4. Truncation waits for nodes that make progress, and up to VIEW_ABSENCE_TIMEOUT_MS for a node that does
 //       not answer. For a node that is stalled or timed out, and for unpublished events, the stream keeps
-//       more messages, up to a limit. When capacity is low, it waits only for nodes that make progress.
+//       more messages, up to a limit. When capacity is low, or the stream has more messages than the memory
+//       of a server allows, it waits only for nodes that make progress.
 
 import type { BusConnection } from '../../net/bus/connection.ts';
 import type { StreamAdmin, StreamState } from '../../net/bus/jetstream/stream-admin.ts';
@@ -48,6 +50,8 @@ const BYTES_PER_MESSAGE = 2 * 1024;
 const KEPT_BYTES_MIN = 64 * 1024 * 1024;
 /** The most that the stream keeps of a small disk, also for nodes that lag. */
 const DISK_SHARE = 1 / 16;
+/** Likewise, it keeps one message for this much memory. capacity-readings.ts refuses objects only later. */
+const MEMORY_PER_MESSAGE_BYTES = 2 * 1024;
 
 export interface TruncationOptions extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly log: Pick<MetadataLog, 'last' | 'commit'>;
@@ -63,8 +67,8 @@ export interface TruncationOptions extends Pick<Runtime, 'clock' | 'logger' | 'm
   readonly keep: number;
   /** The number of messages to keep for nodes that lag. Default: `keep`. */
   readonly keepForStragglers?: number;
-  /** The disks under the embedded NATS servers, each of which holds the whole stream. */
-  readonly disks?: Pick<ServerDisks, 'smallestBytes'>;
+  /** The machines of the embedded NATS servers, each of which holds the whole stream. */
+  readonly disks?: Pick<ServerDisks, 'smallestBytes' | 'smallestMemoryBytes'>;
   /** Up to where the events of commits are published. Absent if no events are published. */
   readonly publishedSequence?: () => Promise<number>;
 }
@@ -113,10 +117,7 @@ export class StreamTruncation {
     const applied = this.#options.applied?.();
     const state = await admin.state(METADATA_STREAM);
     if (state === undefined) return false;
-    const wanted = Math.min(
-      withinByteLimit(state, keep, this.#diskBytes),
-      room.isLow ? state.messages / 2 : Infinity,
-    );
+    const wanted = Math.min(this.#withinLimits(state, keep), room.isLow ? state.messages / 2 : Infinity);
     const isShort = state.messages <= wanted * (1 + SLACK);
     this.#shortAt = isShort ? applied : undefined;
     if (isShort) return false;
@@ -167,8 +168,14 @@ export class StreamTruncation {
     return undefined;
   }
 
-  get #diskBytes(): number {
-    return this.#options.disks?.smallestBytes ?? Infinity;
+  /** Lowers a number of messages to keep to what the smallest machine can hold. */
+  #withinLimits(state: StreamState, keep: number): number {
+    const diskBytes = this.#options.disks?.smallestBytes ?? Infinity;
+    return Math.min(withinByteLimit(state, keep, diskBytes), this.#messagesInMemoryMax);
+  }
+
+  get #messagesInMemoryMax(): number {
+    return (this.#options.disks?.smallestMemoryBytes ?? Infinity) / MEMORY_PER_MESSAGE_BYTES;
   }
 
   /** Precedes the first truncation (T2). */
@@ -217,8 +224,7 @@ export class StreamTruncation {
     positions: readonly ViewPosition[],
   ): Promise<number> {
     const { nodes, room, publishedSequence, keepForStragglers } = this.#options;
-    const most =
-      keepForStragglers === undefined ? wanted : withinByteLimit(state, keepForStragglers, this.#diskBytes);
+    const most = keepForStragglers === undefined ? wanted : this.#withinLimits(state, keepForStragglers);
     const upTo = Math.min(boundaryOf(state, wanted), ...positions.map(({ applied }) => applied));
     if (room.isLow) return upTo;
     const unneededTo = positions.length < nodes().length ? 0 : ((await publishedSequence?.()) ?? Infinity);
@@ -256,10 +262,10 @@ export class StreamTruncation {
     const { self, room, clock } = this.#options;
     const { positions, silent } = await this.#askPositions(state);
     const oldestMs = clock.monotonicMs() - VIEW_ABSENCE_TIMEOUT_MS;
-    const isWaitedFor =
-      !room.isLow && silent.some((id) => (this.#seenMs.get(id) ?? this.#startedMs) > oldestMs);
-    const isFirst = positions.every(({ node }) => node >= self);
-    return isFirst && !isWaitedFor ? positions : undefined;
+    const mayGrow = !room.isLow && state.messages <= this.#messagesInMemoryMax;
+    const isWaitedFor = mayGrow && silent.some((id) => (this.#seenMs.get(id) ?? this.#startedMs) > oldestMs);
+    const mayTruncate = room.isLow || positions.every(({ node }) => node >= self);
+    return mayTruncate && !isWaitedFor ? positions : undefined;
   }
 
   async #askPositions(

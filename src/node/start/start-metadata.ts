@@ -14,6 +14,7 @@ import type { Peer } from '../../metadata/open-streams.ts';
 import type { RollbackPlan } from '../../metadata/recovery/rollback-check.ts';
 import type { ViewTransport } from '../../metadata/recovery/view-transfer.ts';
 import { systemFiles } from '../../base/platform/files.ts';
+import { memoryLimitBytes } from '../../base/platform/process-usage.ts';
 import { ifExists, pathExists } from '../../base/platform/if-exists.ts';
 import { whyLockIsOnDisk } from '../../base/platform/lmdb-lock.ts';
 import { CARRIED_OVER } from '../../cluster/nats-server/single-server-store.ts';
@@ -104,9 +105,11 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
       ? { fileStoreBytes: config.nats.maxFileStoreBytes }
       : { serverStorage: () => storageOfServers(config.nats) }),
     serverDisk: () => systemFiles.statfs(natsServer),
+    memoryBytes: memoryLimitBytes(),
     members: () => ({
       servers: natsServers(config),
       hasOwn: pathExists(natsServer) && natsNodes(config).some(({ id }) => id === self),
+      nodes: natsNodes(config).map(({ id }) => id),
     }),
     probesCommits: true,
     ownServer: () => ownServerOf(config, self),

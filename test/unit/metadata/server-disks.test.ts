@@ -2,6 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/base/core/ids.ts';
+import { readCapacity } from '../../../src/metadata/space/capacity-readings.ts';
 import { ServerDisks } from '../../../src/metadata/space/server-disks.ts';
 import { TestClock } from '../../support/test-clock.ts';
 
@@ -13,6 +14,7 @@ type Hear = (message: { subject: string; data: Uint8Array }) => void;
 function cluster(free: number[], diskGib: number | number[] = 100, limitGib = 10) {
   const clock = new TestClock();
   const listeners: Hear[] = [];
+  const members = { servers: 3, hasOwn: true, nodes: [1, 2, 3] };
   const connection = {
     subscribe: (_subject: string, { onMessage }: { onMessage: Hear }) => listeners.push(onMessage),
     publish: (subject: string, text: string) => {
@@ -27,6 +29,8 @@ function cluster(free: number[], diskGib: number | number[] = 100, limitGib = 10
       self: nodeId(index + 1),
       servers: 3,
       ownDisk,
+      members: () => members,
+      memoryBytes: (3 - index) * GIB,
       limitBytes: limitGib * GIB,
       clock,
     };
@@ -38,7 +42,7 @@ function cluster(free: number[], diskGib: number | number[] = 100, limitGib = 10
     const reading = await nodes[0]!.read();
     return reading && reading.usedBytes / reading.limitBytes;
   };
-  return { clock, used, first: nodes[0]! };
+  return { members, clock, used, first: nodes[0]! };
 }
 
 test('a disk that has more to spare than metadata may take counts as empty', async () => {
@@ -79,4 +83,30 @@ test('a node knows the smallest disk of all servers, also while that server is d
   await clock.advance(60_000);
   await first.read();
   expect(first.smallestBytes).toBe(GIB);
+});
+
+test.each([
+  [600_000, false],
+  [800_000, true],
+])(
+  'for a stream with %i keys, it is %s that the smallest machine of 1 GiB is full',
+  async (subjectCount, isFull) => {
+    const { used, first } = cluster([50, 50, 50]);
+    await used();
+    const admin = {
+      look: async () => ({ bytes: 0, bytesMax: Infinity, subjectCount }),
+      accountStorage: async () => ({ limitBytes: Infinity }),
+    };
+    const readings = await readCapacity({ admin, replicas: 3, fileStoreBytes: Infinity, disks: first });
+    const full = readings.filter(({ usedBytes, limitBytes }) => usedBytes >= limitBytes);
+    expect(full.map(({ of }) => of)).toEqual(isFull ? ['memory'] : []);
+  },
+);
+
+test('a machine that is no longer a member stops limiting the stream', async () => {
+  const { members, used, first } = cluster([50, 50, 50]);
+  await used();
+  members.nodes = [1, 2];
+  await first.read();
+  expect(first.smallestMemoryBytes).toBe(2 * GIB);
 });

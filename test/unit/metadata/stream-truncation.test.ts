@@ -54,7 +54,7 @@ test('the record that names the previous stream is never truncated', async () =>
   expect(lastOf(SUCCESSION_SUBJECT)?.payload.toString()).toBe('succession');
 });
 
-/** How far a stream of `messages` is truncated, an hour after the start. A node without a stream does not answer. */
+/** How far a stream of `messages` is truncated, by default an hour after the start. A node without a stream does not answer. */
 async function leftOf({
   messages = 100,
   streams = ['ours', 'ours', 'ours'],
@@ -64,6 +64,7 @@ async function leftOf({
   third = {},
   bytes = 0,
   more = {},
+  waitedMs = 3_600_000,
 }) {
   let left = 0;
   const clock = new TestClock();
@@ -99,7 +100,7 @@ async function leftOf({
     metrics: noMetrics,
   });
   if (third.applied !== undefined) await truncation.look();
-  await clock.advance(3_600_000);
+  await clock.advance(waitedMs);
   await truncation.look();
   return left;
 }
@@ -117,6 +118,8 @@ test.each([
   ['the publisher is too far behind', { publishedSequence: 30, messages: 250 }, 125],
   ['a node was given up', { streams: ['ours', 'ours'] }, 0],
   ['it has missed too much', { streams: ['ours', 'ours'], messages: 250 }, 125],
+  ['it is the turn of another node', { more: { self: 2 } }, 0],
+  ['only a later node sees low capacity', { more: { self: 2 }, isLow: true }, 75],
   ['there is no room for stragglers', { streams: ['ours', 'ours'], publishedSequence: 30, isLow: true }, 75],
 ])('where %s (%j), records are truncated up to %d', async (_name, given, upTo) => {
   expect(await leftOf(given)).toBe(upTo);
@@ -159,3 +162,19 @@ test.each([
   const more = { keep: 200_000, keepForStragglers: 1_000_000, disks };
   expect(await leftOf({ messages: 100_000, bytes: 100 * 2 ** 20, more })).toBe(left);
 });
+
+test.each([
+  [1, 'a minute', 500_000, 0],
+  [1, 'a minute', 600_000, 75_712],
+  [1, 'an hour', 600_000, 75_712],
+  [0.25, 'a minute', 200_000, 68_928],
+  [4, 'a minute', 1_500_000, 0],
+])(
+  'with %d GiB of memory and a node down for %s, a stream of %d messages loses %d',
+  async (gib, time, messages, left) => {
+    const disks = { smallestBytes: Infinity, smallestMemoryBytes: gib * 2 ** 30 };
+    const more = { keep: 200_000, keepForStragglers: 1_000_000, disks };
+    const waitedMs = time === 'a minute' ? 60_000 : 3_600_000;
+    expect(await leftOf({ messages, streams: ['ours', 'ours'], more, waitedMs })).toBe(left);
+  },
+);

@@ -119,7 +119,7 @@ const SETTINGS = {
   }),
   // Below the minimum, a node would have to copy another node's view after every outage.
   stream_messages: integer(
-    'Messages retained in the KV bucket `s3`, or fewer if they average over 2 KiB; five times as many while a node is down or events are pending. On embedded servers they take at most 1/16 of the smallest disk, or 64 MiB if that is more. Older records exist only in the views of the nodes.',
+    'Messages retained in the KV bucket `s3`, or fewer if they average over 2 KiB; five times as many while a node is down or events are pending. On embedded servers they take at most 1/16 of the smallest disk, or 64 MiB if that is more, and they are at most 500,000 for each GiB of the smallest memory. Older records exist only in the views of the nodes.',
     { min: 1000, max: Number.MAX_SAFE_INTEGER, default: STREAM_MESSAGES_DEFAULT },
   ),
 };

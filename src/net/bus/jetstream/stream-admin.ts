@@ -105,6 +105,8 @@ export interface StreamState {
   /** Whether a placement restricts the servers that may have a copy. */
   readonly isPlaced: boolean;
   readonly messages: number;
+  /** The number of subjects that have a message. */
+  readonly subjectCount: number;
   readonly bytes: number;
   /** How full the stream is relative to its own limits, from 0 to 1. */
   readonly usedFraction: number;
@@ -471,6 +473,8 @@ function stateOf(info: StreamInfo, heardBefore: readonly string[]): StreamState 
     },
     messages,
     bytes,
+    // The server omits the field of an empty stream.
+    subjectCount: info.state.num_subjects ?? 0,
     bytesMax,
     usedFraction: Math.max(bytes / bytesMax, messages / limitOf(info.config.max_msgs)),
     // A mirror has none.
