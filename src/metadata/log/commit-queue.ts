@@ -72,7 +72,8 @@ export class CommitQueue<Try extends QueuedTry, Outcome> {
   readonly #parts: QueueParts<Try, Outcome>;
   readonly #retries: Waiting<Try, Outcome> = new Map();
   readonly #firstTries: Waiting<Try, Outcome> = new Map();
-  readonly #singles = new Set<Try>();
+  /** The tries that are in flight alone, each with whether it could have joined a group. */
+  readonly #singles = new Map<Try, boolean>();
   #singleSyncs = 0;
   #group: readonly Try[] | undefined;
   /** The average time that the server has needed for a sync. */
@@ -107,9 +108,11 @@ export class CommitQueue<Try extends QueuedTry, Outcome> {
     this.#answeredMs = clock.monotonicMs();
     this.#syncMs += ((this.#answeredMs - begunMs) / syncs - this.#syncMs) / AVERAGED_REQUESTS;
     if (this.#syncMs < SLOW_SYNC_MS) return;
-    const queued = [...this.#singles, ...(this.#group ?? []), ...this.#firstTries.keys()].filter(
-      mayJoinGroup,
-    );
+    const queued = [
+      ...[...this.#singles].flatMap(([one, couldJoin]) => (couldJoin ? [one] : [])),
+      ...(this.#group ?? []),
+      ...[...this.#firstTries.keys()].filter(mayJoinGroup),
+    ];
     // Of the tries for one subject, only one can join a group.
     const members = [...new Map(queued.map((one) => [one.places[0]?.subject, one])).values()];
     if (members.reduce((sum, one) => sum + this.#syncsOf(one), 0) <= SINGLE_SYNCS_MAX) return;
@@ -140,7 +143,7 @@ export class CommitQueue<Try extends QueuedTry, Outcome> {
 
   async #sendAlone(one: Try): Promise<Outcome> {
     const syncs = this.#syncsOf(one);
-    this.#singles.add(one);
+    this.#singles.set(one, this.#parts.mayJoinGroup(one));
     this.#singleSyncs += syncs;
     const sentMs = this.#parts.clock.monotonicMs();
     try {
@@ -210,7 +213,7 @@ export class CommitQueue<Try extends QueuedTry, Outcome> {
    * stream would refuse its expectation, or drop messages of that subject before any view has received them.
    */
   #memberTest(): (one: Try) => boolean {
-    const inFlight = [...this.#singles, ...(this.#group ?? [])];
+    const inFlight = [...this.#singles.keys(), ...(this.#group ?? [])];
     const written = new Set(inFlight.flatMap(({ places }) => places.map(({ subject }) => subject)));
     return (one) => {
       if (one.places.some(({ subject }) => written.has(subject))) return false;

@@ -83,7 +83,7 @@ function startLog(syncMs, { commitLostAfterMs } = {}) {
       ({ code, message }) => ({ kind: code ?? message, atMs: clock.monotonicMs() }),
     );
   const finish = async (commits) => (await Promise.all([Promise.all(commits), clock.advance(600_000)]))[0];
-  return { log, stream, view: model.view, commit, finish };
+  return { clock, log, stream, view: model.view, commit, finish };
 }
 
 const kindsOf = (ends) => [...new Set(ends.map(({ kind }) => kind))];
@@ -113,6 +113,19 @@ test.each(['any', 'absent'])(
     }
   },
 );
+
+test('16 writers that store shards between their commits share the syncs of a slow disk', async () => {
+  const { clock, stream, commit, finish } = startLog(10);
+  const write = async (writer) => {
+    for (let round = 0; round < 40; round += 1) {
+      await clock.sleep(20);
+      await commit(`${writer}-${round}`);
+    }
+  };
+  await finish(times(16, write));
+  const syncs = stream.requests.reduce((sum, messages) => sum + (messages === 1 ? 1 : BATCH_SYNCS), 0);
+  expect(syncs / (16 * 40)).toBeLessThan(0.45);
+});
 
 test('a group stays within the batch limit of a server', async () => {
   const { stream, commit, finish } = startLog(1);
