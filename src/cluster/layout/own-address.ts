@@ -55,7 +55,11 @@ export function watchOwnAddress(
     processControl.restart();
     return Promise.resolve(DONE);
   };
-  return new Task({ name: 'following the address', clock, everyMs: LOOK_INTERVAL_MS, step }).start(logger);
+  const onFailure = (reason: string): void =>
+    logger.warn('the addresses of this machine cannot be read', { reason });
+  return new Task({ name: 'following the address', clock, everyMs: LOOK_INTERVAL_MS, step, onFailure }).start(
+    logger,
+  );
 }
 
 /**

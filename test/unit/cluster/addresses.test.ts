@@ -10,14 +10,16 @@ import { writeLayoutCopy } from '../../../src/cluster/layout/layout-copy.ts';
 import { machineAddresses } from '../../../src/cluster/layout/machine-address.ts';
 import { newClusterRecord, overlay } from '../../../src/cluster/layout/machines.ts';
 import { readMovedPeers, writeMovedPeers } from '../../../src/cluster/layout/moved-peers.ts';
-import { withOwnAddress } from '../../../src/cluster/layout/own-address.ts';
+import { watchOwnAddress, withOwnAddress } from '../../../src/cluster/layout/own-address.ts';
 import { natsUrls } from '../../../src/contracts/config/config.ts';
 import {
   nodeConfigText,
   parseNodeConfig,
   sharedSettingsOf,
 } from '../../../src/contracts/config/node-config-file.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 import { fileOf, RUNTIME } from '../../support/layout-files.ts';
+import { TestClock } from '../../support/test-clock.ts';
 
 const [OLD, NEAR, FAR, BRIDGE] = ['192.0.2.1', '192.0.2.77', '198.51.100.1', '203.0.113.1'];
 const ALL = '0.0.0.0';
@@ -45,6 +47,22 @@ function listensOn({ has, follow, tail = '', recorded = [OLD], mayTakeNew = true
   const config = overlay(withOwnAddress(file, record, { mayTakeNew, addresses }), record, 1);
   return [...new Set(listenAddressesOf({ config, node: config.nodes[0] }).map((place) => place.host))];
 }
+
+test('a single machine keeps watching its address after a look has failed', async () => {
+  const file = fileOf([1], { ...OWN_FILE, lines: { 1: 'follow_address = "subnet"' }, hosts: { 1: OLD } });
+  const clock = new TestClock();
+  let looks = 0;
+  const layout = {
+    get record() {
+      looks += 1;
+      throw new Error('too many open files');
+    },
+  };
+  const task = watchOwnAddress(file, layout, { clock, logger: silentLogger, processControl: {} });
+  await clock.advance(60_000);
+  await task.stop();
+  expect(looks).toBeGreaterThan(1);
+});
 
 test.each([
   ['prefers the address of its file', { has: [NEAR, OLD], follow: 'subnet', recorded: [NEAR] }, [OLD]],
