@@ -92,7 +92,7 @@ export class AccessBench {
     const identities = await startIdentities({ ...plan, time: timeOf(runtime.clock) }, runtime);
     const bench = await benchWithBucket({
       identities: options.identities ?? identities.identities,
-      sessions: identities.sessions,
+      ...(identities.sessions && { sessions: identities.sessions }),
       accounts: identities.accounts,
     });
     const verifier = new SignatureVerifier({

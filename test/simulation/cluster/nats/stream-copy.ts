@@ -160,6 +160,10 @@ export class StreamCopy {
       .map((subject) => [subject, this.#bySubject.get(subject)!.length]);
   }
 
+  get subjectCount(): number {
+    return this.#bySubject.size;
+  }
+
   last(filter: string): Stored | undefined {
     if (!isPattern(filter)) return this.#bySubject.get(filter)?.at(-1);
     for (let sequence = this.lastSequence, first = this.firstSequence; sequence >= first; sequence -= 1) {

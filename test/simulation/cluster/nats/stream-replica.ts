@@ -132,7 +132,7 @@ export class StreamReplica implements StateMachine<Operation, StreamState> {
       ...{ config, created, total: subjects.length, offset: 0, limit: subjects.length },
       state: {
         ...{ messages: copy.messages.size, bytes: copy.bytes, consumer_count: this.consumers.size },
-        ...{ first_seq: copy.firstSequence, last_seq: copy.lastSequence },
+        ...{ first_seq: copy.firstSequence, last_seq: copy.lastSequence, num_subjects: copy.subjectCount },
         ...(subjects.length > 0 && { subjects: Object.fromEntries(subjects) }),
       },
       cluster: {
