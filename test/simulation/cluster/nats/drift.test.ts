@@ -238,7 +238,9 @@ const HISTORIES: Record<string, (script: Script) => Promise<void>> = {
       await script.note('item', item && [Buffer.from(item.payload), item.redeliveries]);
       return item!;
     };
-    const first = await take();
+    // A new consumer of a replicated stream may not answer its first request.
+    let first;
+    await until(async () => (first = await take()) !== undefined);
     (await take()).done();
     first.alive();
     await take(100);
