@@ -168,12 +168,15 @@ export class CommitQueue<Try extends QueuedTry, Outcome> {
     }
   }
 
-  #sendWaiting(): void {
+  #startNextGroup(): void {
     if (this.#group === undefined) this.#startGroup(this.#retries);
-    if (this.#group === undefined && this.#firstTries.size >= (this.#gathering?.tries ?? 0)) {
-      this.#endGathering();
-      this.#startGroup(this.#firstTries);
-    }
+    if (this.#group !== undefined || this.#firstTries.size < (this.#gathering?.tries ?? 0)) return;
+    this.#endGathering();
+    this.#startGroup(this.#firstTries);
+  }
+
+  #sendWaiting(): void {
+    this.#startNextGroup();
     for (const waiting of [this.#retries, this.#firstTries]) {
       const waitsForGroup = waiting === this.#firstTries && (this.#group ?? this.#gathering) !== undefined;
       const isMember = waitsForGroup ? this.#memberTest() : undefined;

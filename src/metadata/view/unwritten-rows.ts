@@ -13,7 +13,7 @@ import { RowGroups, type RowRange } from '../rows/row-groups.ts';
 import { viewKey } from '../rows/view-rows.ts';
 import { readState } from '../rows/view-state.ts';
 import type { ViewTables } from '../rows/view-tables.ts';
-import { parseSubject } from '../subjects.ts';
+import { parseSubject, type RecordName } from '../subjects.ts';
 import type { ListQuery } from './listing.ts';
 import { rowOf, versionPlaceOf } from './view-batch.ts';
 import type { ViewWriter } from './view-writer.ts';
@@ -35,39 +35,55 @@ export function withUnwritten(
 ): ListedTables {
   // A transaction in progress may be visible already, so the position must come from the rows themselves.
   const state = readState(stored.state);
-  const objects = new OverlaidRows(stored.objects);
-  const markers = new OverlaidRows(stored.markers);
-  const versions = new OverlaidRows(stored.versions);
-  const nullVersions = new OverlaidRows(stored.nullVersions);
+  const overlay = {
+    objects: new OverlaidRows(stored.objects),
+    markers: new OverlaidRows(stored.markers),
+    versions: new OverlaidRows(stored.versions),
+    nullVersions: new OverlaidRows(stored.nullVersions),
+  };
   const start = Buffer.from(prefix);
-  let last: TailMessage | undefined;
+  let last: Pick<TailMessage, 'sequence' | 'storedMs'> = {
+    sequence: state.position.applied,
+    storedMs: state.appliedMs ?? 0,
+  };
   for (const message of writer.unwrittenAfter(state.position.applied)) {
     last = message;
     if (!message.subject.includes(bucketId)) continue;
     const name = parseSubject(message.subject);
     if (name.kind !== 'object' && name.kind !== 'version') continue;
-    if (name.bucketId !== bucketId || !start.equals(name.key.subarray(0, start.length))) continue;
-    const [key, row] = [viewKey(bucketId, name.key), rowOf(message)];
-    if (name.kind === 'object') {
-      const isMarker = row !== undefined && isDeleteMarker(message.payload);
-      objects.set(key, isMarker ? undefined : row);
-      markers.set(key, isMarker ? row : undefined);
-      continue;
-    }
-    const isNull = name.version === NULL_VERSION;
-    const place = versionPlaceOf(name, message, isNull ? nullVersions.getBinary(key) : undefined);
-    if (typeof place === 'string') continue;
-    versions.set(place.before, undefined);
-    versions.set(place.after, row);
-    if (isNull) nullVersions.set(key, row && place.after);
+    if (name.bucketId === bucketId && start.equals(name.key.subarray(0, start.length)))
+      setRows(overlay, name, message);
   }
   return {
-    tables: { ...stored, objects, markers, versions, nullVersions },
-    position:
-      last === undefined
-        ? { sequence: state.position.applied, storedMs: state.appliedMs ?? 0 }
-        : { sequence: last.sequence, storedMs: last.storedMs ?? 0 },
+    tables: { ...stored, ...overlay },
+    position: { sequence: last.sequence, storedMs: last.storedMs ?? 0 },
   };
+}
+
+/** Changes the same rows as view-batch.ts will. */
+function setRows(
+  {
+    objects,
+    markers,
+    versions,
+    nullVersions,
+  }: Record<'objects' | 'markers' | 'versions' | 'nullVersions', OverlaidRows>,
+  name: RecordName & { readonly kind: 'object' | 'version' },
+  message: TailMessage,
+): void {
+  const [key, row] = [viewKey(name.bucketId, name.key), rowOf(message)];
+  if (name.kind === 'object') {
+    const isMarker = row !== undefined && isDeleteMarker(message.payload);
+    objects.set(key, isMarker ? undefined : row);
+    markers.set(key, isMarker ? row : undefined);
+    return;
+  }
+  const isNull = name.version === NULL_VERSION;
+  const place = versionPlaceOf(name, message, isNull ? nullVersions.getBinary(key) : undefined);
+  if (typeof place === 'string') return;
+  versions.set(place.before, undefined);
+  versions.set(place.after, row);
+  if (isNull) nullVersions.set(key, row && place.after);
 }
 
 /** A table whose lookups and scans prefer the rows that were set in memory. */

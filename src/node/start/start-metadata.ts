@@ -92,25 +92,17 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     directory,
     streamMessages: config.nats.streamMessages,
     keepForStragglers: FOR_STRAGGLERS * config.nats.streamMessages,
-    publishedSequence: () =>
-      publishedSequence(leases).catch((error: unknown) => {
-        runtime.logger.warn(
-          'cannot read the position of the event publisher: truncation of the metadata stream waits',
-          { error },
-        );
-        return 0;
-      }),
+    publishedSequence: () => publishedOrZero(leases, runtime),
     durability: await durabilityOf(config, runtime.logger),
     ...(config.nats.urls.length === 0
       ? { fileStoreBytes: config.nats.maxFileStoreBytes }
       : { serverStorage: () => storageOfServers(config.nats) }),
     serverDisk: () => systemFiles.statfs(natsServer),
     memoryBytes: memoryLimitBytes(),
-    members: () => ({
-      servers: natsServers(config),
-      hasOwn: pathExists(natsServer) && natsNodes(config).some(({ id }) => id === self),
-      nodes: natsNodes(config).map(({ id }) => id),
-    }),
+    members: () => {
+      const nodes = natsNodes(config).map(({ id }) => id);
+      return { servers: natsServers(config), hasOwn: pathExists(natsServer) && nodes.includes(self), nodes };
+    },
     probesCommits: true,
     ownServer: () => ownServerOf(config, self),
     clock: runtime.clock,
@@ -173,4 +165,14 @@ function warnOfLocksOnDisk(logger: Logger): void {
     'the lock files of LMDB are on the disks, so a full or failed file system can end the node: give it a writable tmpfs at /dev/shm',
     { reason },
   );
+}
+
+/** If the position of the event publisher cannot be read, no event counts as published. */
+function publishedOrZero(leases: ReturnType<typeof leaseBucket>, { logger }: Runtime): Promise<number> {
+  return publishedSequence(leases).catch((error: unknown) => {
+    logger.warn('cannot read the position of the event publisher: truncation of the metadata stream waits', {
+      error,
+    });
+    return 0;
+  });
 }

@@ -291,8 +291,7 @@ describe('readers see both halves:', () => {
     const move = { record, expected: 'any', from: { key: 'old', revision }, condition: () => true };
     const moved = await objects.move({ bucketId, key: 'new' }, move);
     expect(await listed()).toEqual(['new']);
-    await bench.stores.plane.blobs.catchUp();
-    expect(positions.some((position) => position > moved.revision)).toBe(true);
+    await until(() => positions.some((position) => position > moved.revision));
     expect(positions).not.toContain(moved.revision);
   });
 
