@@ -70,12 +70,12 @@ async function storeAll(shards, numbers) {
   for (const number of numbers) await store(shards, keyOf(number), 100);
 }
 
-test('shards that arrive one by one share one index transaction a second later', () =>
+test('shards that arrive one by one share one index transaction five seconds later', () =>
   withStore({}, async ({ shards, index, clock, killed }) => {
     await storeAll(shards, [1, 2, 3]);
     expect(index.writes).toBe(0);
     expect(await numbersIn(await killed())).toEqual([0, 1, 2, 3]);
-    await clock.advance(1000);
+    await clock.advance(5000);
     await shards.delete([keyOf(9)]);
     expect(index.writes).toBe(1);
   }));
@@ -171,7 +171,7 @@ test('a store that is closed has all shards in its index, also after a full segm
     await storeAll(shards, [1]);
     await (await shards.append({ key: keyOf(2), objectHash: Buffer.alloc(32), lengthBytes: 100 })).abort();
     index.isFull = true;
-    await clock.advance(1000);
+    await clock.advance(5000);
     index.isFull = false;
     await shards.close();
     const tables = openLmdbTables(join(await killed(), 'index'));
