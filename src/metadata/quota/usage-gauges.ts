@@ -29,7 +29,11 @@ export function startUsageGauges(
       await shared.count(id, interrupted);
     update(gauges, usage, shared);
   };
-  return new Task({ name: 'publishing the usage', clock, intervalMs: INTERVAL_MS, step }).start(logger);
+  // A damaged view fails a step, and is replaced while the node runs.
+  const onFailure = (reason: string): void => logger.warn('the usage cannot be published', { reason });
+  return new Task({ name: 'publishing the usage', clock, intervalMs: INTERVAL_MS, step, onFailure }).start(
+    logger,
+  );
 }
 
 type Gauges = Readonly<
