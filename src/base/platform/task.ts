@@ -6,9 +6,10 @@
 //
 // Invariants:
 //   1. The steps of a task never overlap. A wake-up during a step starts another step right after it.
-//   2. A task with `onFailure` continues after a failed step. Any other task ends and stays listed as failed.
+//   2. A task with `onFailure` continues after a failed step. Any other task is listed as failed until a later
+//      step succeeds. Only a bug ends it, because a damaged view or a failed system call can pass.
 
-import { messageOf } from '../core/errors.ts';
+import { errorCodeOf, messageOf, systemCodeOf } from '../core/errors.ts';
 import { untilTickMs, type Clock } from './clock.ts';
 import type { Logger } from './log.ts';
 
@@ -18,6 +19,8 @@ export const AT_ONCE = -1;
 export const DONE = -2;
 /** Node.js has no longer timers. */
 const PAUSE_MAX_MS = 2 ** 31 - 1;
+/** A task that is listed as failed tries again after this time at the latest. */
+const RETRY_MS_MAX = 30_000;
 
 export interface TaskOptions {
   /** A constant, because it labels metrics. It reads well before "failed". */
@@ -71,7 +74,7 @@ function registryOf(clock: Clock): Registry {
   return registry;
 }
 
-/** The tasks that run on `clock`, and those that a failure has ended. */
+/** The tasks that run on `clock`, and those that a bug has ended. */
 export function tasksOf(clock: Clock): TaskStatus[] {
   return [...registryOf(clock).tasks].map((task) => task.status);
 }
@@ -88,6 +91,9 @@ export class Task {
   #isStopped = false;
   #running: Promise<void> = Promise.resolve();
   #state: TaskStatus['state'] = 'waiting';
+  /** The last step has failed, and the task has no `onFailure`. */
+  #isFailing = false;
+  #logger: Logger | undefined;
   #runs = 0;
   #failures = 0;
   #lastError: TaskStatus['lastError'];
@@ -102,7 +108,7 @@ export class Task {
   get status(): TaskStatus {
     return {
       name: this.#options.name,
-      state: this.#state,
+      state: this.#isFailing ? 'failed' : this.#state,
       runs: this.#runs,
       failures: this.#failures,
       progress: this.#options.progress?.(),
@@ -115,14 +121,15 @@ export class Task {
     return this.#woken.signal;
   }
 
-  /** Resolves when the task has stopped. Rejects if a failure ends it. */
+  /** Resolves when the task has stopped. Rejects if a bug ends it. */
   run(): Promise<void> {
     this.#running = this.#loop();
     return this.#running;
   }
 
-  /** Runs the task, and logs a failure that ends it. */
+  /** Runs the task, and logs the failures that no `onFailure` handles. */
   start(logger: Logger): this {
+    this.#logger = logger;
     supervise(this.run(), logger, this.#options.name);
     return this;
   }
@@ -202,17 +209,23 @@ export class Task {
 
   /** Resolves with the pause that follows. */
   async #step(): Promise<number> {
-    const { step, onFailure, retryMs } = this.#options;
+    const { name, step, onFailure, retryMs } = this.#options;
     if (this.interrupted.aborted) this.#woken = new AbortController();
     this.#state = 'running';
     try {
       const pauseMs = await step(this);
+      this.#isFailing = false;
       return typeof pauseMs === 'number' ? pauseMs : this.#intervalMs();
     } catch (error) {
       this.noteFailure(messageOf(error));
-      if (onFailure === undefined) throw error;
-      onFailure(messageOf(error), this.#isStopped);
-      return retryMs ?? this.#intervalMs();
+      if (onFailure !== undefined) {
+        onFailure(messageOf(error), this.#isStopped);
+        return retryMs ?? this.#intervalMs();
+      }
+      if (isBug(error)) throw error;
+      this.#isFailing = true;
+      this.#logger?.error(`${name} failed`, { error });
+      return Math.min(this.#intervalMs(), RETRY_MS_MAX);
     } finally {
       this.#endStep();
     }
@@ -238,6 +251,11 @@ export class Task {
     const delayMs = pauseMs === sharedTickMs ? untilTickMs(clock, pauseMs) : Math.min(pauseMs, PAUSE_MAX_MS);
     return clock.sleep(delayMs, this.interrupted);
   }
+}
+
+/** Every other failure has one of our codes, or that of a system call, such as `EMFILE`. */
+function isBug(error: unknown): boolean {
+  return errorCodeOf(error) === 'internal' && !/^E[A-Z]+$/.test(systemCodeOf(error) ?? '');
 }
 
 /** An `onFailure` that logs a warning, unless the task is stopping. */

@@ -17,8 +17,8 @@ const UNINTENDED_EXCLUSIONS = ['no-access', 'sse-kms', 'sse-c', 'replica-change'
 const finding = declareFindings({
   'task-failed': {
     severity: 'critical',
-    meaning: 'An error has ended a background task.',
-    remedy: 'Restart the node.',
+    meaning: 'An error has stopped a background task.',
+    remedy: '"predastore tasks --verbose" shows the error. Restart the node if the finding stays.',
   },
   'repair-failing': {
     severity: 'warning',

@@ -1,6 +1,7 @@
 // When a background task takes its steps, and what it reports about them.
 
 import { expect, test } from '@jest/globals';
+import { PredastoreError } from '../../../../src/base/core/errors.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
 import { publishTaskMetrics } from '../../../../src/base/platform/task-metrics.ts';
@@ -83,7 +84,21 @@ test('a failed step is reported and retried, and the task keeps its last error',
   expect(tasksOf(new TestClock())).toEqual([]);
 });
 
-test('a failure ends a task without a handler, which is listed until it starts again', async () => {
+test.each([
+  ['a damaged view', new PredastoreError('metadata-corrupt', 'a row is corrupt')],
+  ['a system call', Object.assign(new Error('too many open files'), { code: 'EMFILE' })],
+])('a task that %s has failed is listed as failed until its next step succeeds', async (_cause, error) => {
+  const messages = [];
+  const logger = { ...silentLogger, error: (message) => messages.push(message) };
+  const step = async (count) => (count === 1 ? Promise.reject(error) : undefined);
+  const { clock, times, task } = started({ logger, step, intervalMs: Infinity });
+  await clock.advance(29_000);
+  expect([task.status.state, messages]).toEqual(['failed', ['sweeping failed']]);
+  await clock.advance(2_000);
+  expect([task.status.state, times]).toEqual(['waiting', [0, 30_000]]);
+});
+
+test('a bug ends a task without a handler, which is listed until it starts again', async () => {
   const messages = [];
   const logger = { ...silentLogger, error: (message) => messages.push(message) };
   const { clock, times } = started({ logger, step: () => Promise.reject(new Error('a bug')) });
