@@ -9,6 +9,8 @@ import { join } from 'node:path';
 import { makePrivateDirectory } from '../../base/platform/atomic-file.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import { parsed } from '../../contracts/stored-fields.ts';
+import { RECOVERY_SUBJECT, recoveryFields } from '../../metadata/recovery/provisional-recovery.ts';
 import { viewOriginOf, rebuiltStreamName } from '../../metadata/recovery/stream-succession.ts';
 import { VIEW_FILE } from '../../metadata/view/view-file.ts';
 import { View } from '../../metadata/view/view.ts';
@@ -29,8 +31,11 @@ export interface CompletionPlan extends Omit<LaterWritesPlan, 'seals' | 'view' |
   readonly keys: StoreKeys;
   /** Fetches the exported records of the other nodes. */
   readonly recordFiles: () => Promise<readonly string[]>;
-  /** Called before the view is replaced, so that no addition goes unreported. */
-  readonly publish: (report: CompletionReport) => Promise<void>;
+  /**
+   * Called before the view is replaced, so that no addition goes unreported. With `isRepeated`, the view comes
+   * from an earlier recovery by this node, which the operator has not accepted yet.
+   */
+  readonly publish: (report: CompletionReport, isRepeated: boolean) => Promise<void>;
 }
 
 export interface CompletionReport extends LaterWritesReport, ScanReport {
@@ -53,6 +58,7 @@ export async function completeView(
     const view = await View.open({ directory: made, clock, logger });
     const { applied } = view.position;
     let isChanged = false as boolean;
+    const isRepeated = reporterOf(view) === plan.node.id;
     const report = await completeCopy(
       { ...plan, nowMs: clock.nowMs() },
       view,
@@ -61,7 +67,7 @@ export async function completeView(
       isChanged = view.position.applied > applied;
       return view.close();
     });
-    if (report !== undefined) await plan.publish(report);
+    if (report !== undefined) await plan.publish(report, isRepeated);
     if (!isChanged) return report;
     await systemFiles.syncDirectory(made);
     await moveAside(directory.view, clock);
@@ -71,6 +77,11 @@ export async function completeView(
   } finally {
     await rm(working, { recursive: true, force: true });
   }
+}
+
+/** The node that has the report of the provisional recovery, if the view knows of one. */
+function reporterOf(view: View): number | undefined {
+  return parsed(recoveryFields, view.recordAt(RECOVERY_SUBJECT)?.record)?.reportedBy;
 }
 
 async function completeCopy(

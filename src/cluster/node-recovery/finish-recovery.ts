@@ -28,6 +28,7 @@ import { MIRROR_FILE } from '../disks/mirror/mirror-format.ts';
 import { catchUpView } from './catch-up-view.ts';
 import { completeView } from './complete-view.ts';
 import { StreamDiscarded, untilMembersDiscard } from './discard-stream.ts';
+import { withEarlierReport } from './earlier-report.ts';
 import { electionMsMax, syncMsIn } from './election-time.ts';
 import { describeCompletion, describeShardMetadata } from './rebuild-text.ts';
 import { readRecordFile } from './record-file.ts';
@@ -370,8 +371,9 @@ class Recovery {
         foreignUntilMs: Math.max(...this.#reports.map(({ foreignUntilMs = 0 }) => foreignUntilMs)),
         isViewComplete: this.#request.isViewComplete === true,
         unscanned: this.#unscanned,
-        publish: async (made) => {
-          await this.#publish('the view was completed from the shards', made, describeCompletion(made));
+        publish: async (made, isRepeated) => {
+          const report = isRepeated ? await withEarlierReport(directory, made) : made;
+          await this.#publish('the view was completed from the shards', report, describeCompletion(made));
           const { stream, hasOrphans } = made.later;
           await this.#noteScan({ stream, mayHaveOrphans: hasOrphans, isExport: false });
         },

@@ -8,6 +8,14 @@ export interface NamedKeys {
   readonly names: readonly string[];
 }
 
+/** Counts a name once if both lists show it. */
+export function unionOf(one: NamedKeys, other: NamedKeys): NamedKeys {
+  const known = new Set(one.names);
+  const added = other.names.filter((name) => !known.has(name));
+  const count = one.count + other.count - (other.names.length - added.length);
+  return { count, names: [...one.names, ...added].slice(0, NAMES_MAX) };
+}
+
 export class NameList implements NamedKeys {
   #count = 0;
   readonly #names: string[] = [];

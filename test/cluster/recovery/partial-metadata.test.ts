@@ -110,6 +110,19 @@ test('a damaged mirror is completed from the shards, and the node is healthy aft
   expect((await machine.json('status')).health.state).toBe('healthy');
 });
 
+test('a second restore keeps the guesses that the operator has not accepted yet', async () => {
+  await machine.stop();
+  await rm(join(machine.nodeDir, 'nats'), { recursive: true });
+  await machine.json('recover', '--apply');
+  await machine.start();
+  const { findings } = await machine.json('recovery', 'status');
+  expect(findings.find(({ kind }) => kind === 'guessed')).toMatchObject({
+    count: 1,
+    names: ['kept/replaced'],
+  });
+  await caughtUp();
+});
+
 // The restore above has left a truncated stream.
 test('a rebuild includes the changes of a truncated stream', async () => {
   await send(new DeleteObjectCommand({ Bucket, Key: 'later' }));
