@@ -6,10 +6,10 @@
 //
 // Invariants:
 //   1. The steps of a task never overlap. A wake-up during a step starts another step right after it.
-//   2. A task with `onFailure` continues after a failed step. Any other task is listed as failed until a later
-//      step succeeds. Only a bug ends it, because a damaged view or a failed system call can pass.
+//   2. A task with `onFailure` continues after a failed step. Any other task is listed as failed until a
+//      later step succeeds. Only a bug ends it, because a damaged view or a failed system call can pass.
 
-import { errorCodeOf, messageOf, systemCodeOf } from '../core/errors.ts';
+import { messageOf, rootCodeOf } from '../core/errors.ts';
 import { untilTickMs, type Clock } from './clock.ts';
 import type { Logger } from './log.ts';
 
@@ -224,8 +224,8 @@ export class Task {
       }
       if (isBug(error)) throw error;
       this.#isFailing = true;
-      this.#logger?.error(`${name} failed`, { error });
-      return Math.min(this.#intervalMs(), RETRY_MS_MAX);
+      if (!this.#isStopped) this.#logger?.error(`${name} failed`, { error });
+      return retryMs ?? Math.min(this.#intervalMs(), RETRY_MS_MAX);
     } finally {
       this.#endStep();
     }
@@ -253,9 +253,10 @@ export class Task {
   }
 }
 
-/** Every other failure has one of our codes, or that of a system call, such as `EMFILE`. */
+/** Other failures have a code of ours, of a system call or of LMDB. Node.js reports misuse as `ERR_`. */
 function isBug(error: unknown): boolean {
-  return errorCodeOf(error) === 'internal' && !/^E[A-Z]+$/.test(systemCodeOf(error) ?? '');
+  const hasCode = typeof error === 'object' && error !== null && 'code' in error;
+  return !hasCode || /^(internal$|ERR_)/.test(rootCodeOf(error) ?? '');
 }
 
 /** An `onFailure` that logs a warning, unless the task is stopping. */

@@ -32,8 +32,8 @@ export interface CompletionPlan extends Omit<LaterWritesPlan, 'seals' | 'view' |
   /** Fetches the exported records of the other nodes. */
   readonly recordFiles: () => Promise<readonly string[]>;
   /**
-   * Called before the view is replaced, so that no addition goes unreported. With `isRepeated`, the view comes
-   * from an earlier recovery by this node, which the operator has not accepted yet.
+   * Called before the view is replaced, so that no addition goes unreported. With `isRepeated`, the view
+   * comes from an earlier recovery by this node, which the operator has not accepted yet.
    */
   readonly publish: (report: CompletionReport, isRepeated: boolean) => Promise<void>;
 }

@@ -33,7 +33,7 @@ export async function withEarlierReport(directory: DataDirectory, report: object
 function joined(earlier: Fields, later: Fields): Fields {
   const entries = Object.entries(later).map(([key, value]): [string, unknown] => {
     const before = earlier[key];
-    if (isNamedKeys(before) && isNamedKeys(value)) return [key, unionOf(before, value)];
+    if (isNamedKeys(before) && isNamedKeys(value)) return [key, unionOf(value, before)];
     return [key, isObject(before) && isObject(value) ? joined(before, value) : (value ?? before)];
   });
   return { ...earlier, ...Object.fromEntries(entries) };

@@ -8,12 +8,10 @@ export interface NamedKeys {
   readonly names: readonly string[];
 }
 
-/** Counts a name once if both lists show it. */
+/** The lists may overlap beyond the names that they keep, so the count is a lower bound. */
 export function unionOf(one: NamedKeys, other: NamedKeys): NamedKeys {
-  const known = new Set(one.names);
-  const added = other.names.filter((name) => !known.has(name));
-  const count = one.count + other.count - (other.names.length - added.length);
-  return { count, names: [...one.names, ...added].slice(0, NAMES_MAX) };
+  const names = [...new Set([...one.names, ...other.names])];
+  return { count: Math.max(one.count, other.count, names.length), names: names.slice(0, NAMES_MAX) };
 }
 
 export class NameList implements NamedKeys {

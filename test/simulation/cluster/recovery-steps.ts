@@ -98,7 +98,7 @@ export class RecoverySteps {
     return JSON.parse((await this.#site.insist('recovery', 'status', '--json')).stdout).uploads;
   }
 
-  /** A further recovery replaces these files. */
+  /** A further recovery may replace these files. */
   #readReports(): void {
     for (const { machine, nodeDirectory } of this.#site.hosts) {
       const path = `${nodeDirectory}/rebuild-report.json`;

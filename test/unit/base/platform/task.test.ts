@@ -86,6 +86,7 @@ test('a failed step is reported and retried, and the task keeps its last error',
 
 test.each([
   ['a damaged view', new PredastoreError('metadata-corrupt', 'a row is corrupt')],
+  ['a corrupt page', Object.assign(new Error('MDB_CORRUPTED'), { code: -30796 })],
   ['a system call', Object.assign(new Error('too many open files'), { code: 'EMFILE' })],
 ])('a task that %s has failed is listed as failed until its next step succeeds', async (_cause, error) => {
   const messages = [];
