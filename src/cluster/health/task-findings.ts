@@ -18,7 +18,7 @@ const finding = declareFindings({
   'task-failed': {
     severity: 'critical',
     meaning: 'An error has stopped a background task.',
-    remedy: '"predastore tasks --verbose" shows the error. Restart the node if the finding stays.',
+    remedy: 'Restart the node if the finding stays.',
   },
   'repair-failing': {
     severity: 'warning',
