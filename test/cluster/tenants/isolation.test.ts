@@ -233,7 +233,8 @@ describe('tenants are refused the admin operation', () => {
       operator.nats('AdminListKeys', {}),
       operator.nats('AdminKms', {}),
       operator.nats('AdminRateLimits', {}),
-      operator.nats('AdminListWebhooks', {}),
+      // The rest of this reply says how far the dispatcher has read the metadata.
+      operator.nats('AdminListWebhooks', {}).then(({ webhooks }) => webhooks),
       operator.nats('AdminListOidcProviders', {}),
       operator.nats('AdminListSites', {}),
       operator.nats('AdminListRoles', {}),
