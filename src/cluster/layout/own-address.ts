@@ -11,7 +11,7 @@
 import { isIP } from 'node:net';
 import { isLoopback, parseIpRange } from '../../base/core/ip-range.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { DONE, Task } from '../../base/platform/task.ts';
+import { DONE, Task, warnOfFailure } from '../../base/platform/task.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { Config, NodeConfig } from '../../contracts/config/config.ts';
 import { valueAt } from '../../contracts/config/setting-keys.ts';
@@ -55,8 +55,7 @@ export function watchOwnAddress(
     processControl.restart();
     return Promise.resolve(DONE);
   };
-  const onFailure = (reason: string): void =>
-    logger.warn('the addresses of this machine cannot be read', { reason });
+  const onFailure = warnOfFailure(logger, 'the addresses of this machine cannot be read');
   return new Task({ name: 'following the address', clock, everyMs: LOOK_INTERVAL_MS, step, onFailure }).start(
     logger,
   );

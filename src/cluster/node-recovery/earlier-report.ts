@@ -7,21 +7,11 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ifExists } from '../../base/platform/if-exists.ts';
-import {
-  anyFields,
-  count,
-  fields,
-  isObject,
-  list,
-  parsed,
-  text,
-  type Fields,
-} from '../../contracts/stored-fields.ts';
-import { unionOf, type NamedKeys } from '../../objects/recovery/name-list.ts';
+import { anyFields, isObject, parsed, type Fields } from '../../contracts/stored-fields.ts';
+import { namedFields, unionOf, type NamedKeys } from '../../objects/recovery/name-list.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import { REPORT_FILE } from './recovery-request.ts';
 
-const namedFields = fields({ count, names: list(text) }, {});
 const isNamedKeys = (value: unknown): value is NamedKeys => namedFields(value) === undefined;
 
 /** Adds the names and the sections of the stored report. All other values are those of `report`. */

@@ -9,8 +9,8 @@ import type { ShardKey } from '../../base/core/shard-key.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { REPORT_FILE } from '../../cluster/node-recovery/recovery-request.ts';
-import { count, fields, list, parsed, text } from '../../contracts/stored-fields.ts';
-import type { NamedKeys } from '../../objects/recovery/name-list.ts';
+import { count, fields, parsed } from '../../contracts/stored-fields.ts';
+import { namedFields as named, type NamedKeys } from '../../objects/recovery/name-list.ts';
 import { decodeEmbeddedRecord } from '../../objects/write/embedded-record.ts';
 import type { FeatureContext } from '../feature.ts';
 import { findingOf, NAMES_MAX, type Finding } from './finding.ts';
@@ -19,7 +19,6 @@ const PAGE_KEYS = 200;
 /** Many writes may have one key, so the search for distinct names needs a limit of its own. */
 const RECORD_READS_MAX = 1_000;
 
-const named = fields({ count, names: list(text) }, {});
 const reportFields = fields(
   {},
   {

@@ -6,7 +6,7 @@ import type { UsageTable } from '../../contracts/usage.ts';
 import { bucketCharge, minus, partCharge } from '../records/charge.ts';
 import type { SharedUsage } from './shared-usage.ts';
 import type { GaugeMetric, Labels, Metrics } from '../../base/platform/metrics.ts';
-import { Task } from '../../base/platform/task.ts';
+import { Task, warnOfFailure } from '../../base/platform/task.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 
 const INTERVAL_MS = 30_000;
@@ -30,7 +30,7 @@ export function startUsageGauges(
     update(gauges, usage, shared);
   };
   // A damaged view fails a step, and is replaced while the node runs.
-  const onFailure = (reason: string): void => logger.warn('the usage cannot be published', { reason });
+  const onFailure = warnOfFailure(logger, 'the usage cannot be published');
   return new Task({ name: 'publishing the usage', clock, intervalMs: INTERVAL_MS, step, onFailure }).start(
     logger,
   );

@@ -1,5 +1,7 @@
 // A list of object names for a recovery report. It counts all names and keeps the first NAMES_MAX.
 
+import { count, fields, list, text } from '../../contracts/stored-fields.ts';
+
 const NAMES_MAX = 1_000;
 
 export interface NamedKeys {
@@ -7,6 +9,9 @@ export interface NamedKeys {
   /** `bucket/key`; of a version: `bucket/key?versionId=…`. */
   readonly names: readonly string[];
 }
+
+/** Checks the `NamedKeys` of a stored report. */
+export const namedFields = fields({ count, names: list(text) }, {});
 
 /** The lists may overlap beyond the names that they keep, so the count is a lower bound. */
 export function unionOf(one: NamedKeys, other: NamedKeys): NamedKeys {
