@@ -13,6 +13,9 @@ if (process.versions.node.startsWith('24.')) {
   setFlagsFromString('--scavenger-max-new-space-capacity-mb=8');
   // Optimized code ends with its test file, so only the busiest functions repay the compiler's time.
   setFlagsFromString('--invocation-count-for-maglev=2000 --invocation-count-for-turbofan=30000');
+} else if (process.versions.node.startsWith('20.')) {
+  // This V8 has one threshold for that, and counts the bytes of the bytecode that a function has executed.
+  setFlagsFromString('--interrupt-budget=1300000');
 }
 
 // Jest gives the file of a worker that exits to a new one, up to three times. It fails the file after a signal.

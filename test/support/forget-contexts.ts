@@ -1,7 +1,8 @@
-// Ends the asynchronous contexts of the test files that this worker ran before.
+// Keeps asynchronous contexts from slowing down tests. Before Node.js 24, every promise pays for each
+// AsyncLocalStorage that was ever used and not disabled.
 //
-// jest makes an AsyncLocalStorage for each file and never disables it. Before Node.js 24 every promise pays for each one that was ever
-// used: a test of four seconds takes sixty after a hundred other files.
+// The storages of the files that this worker ran before are disabled. Jest's own storage is never enabled: it
+// only attributes an uncaught error to a test, and without it such an error fails the whole file.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 
@@ -9,13 +10,16 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 const { prototype } = AsyncLocalStorage;
 const USED = Symbol.for('predastore.usedStorages');
 
-if (prototype[USED] === undefined) {
+const isJestStore = (store) => Object.keys(store ?? {}).some((key) => key === 'test' || key === 'hook');
+
+if (Number.parseInt(process.versions.node, 10) < 24 && prototype[USED] === undefined) {
   const { run } = prototype;
   prototype[USED] = new Set();
-  prototype.run = function runNoted(...args) {
+  prototype.run = function runNoted(store, callback, ...args) {
+    if (isJestStore(store)) return callback(...args);
     prototype[USED].add(this);
-    return run.apply(this, args);
+    return run.call(this, store, callback, ...args);
   };
 }
-for (const storage of prototype[USED]) storage.disable();
-prototype[USED].clear();
+for (const storage of prototype[USED] ?? []) storage.disable();
+prototype[USED]?.clear();
