@@ -29,9 +29,10 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 /**
  * A row that exceeds the CPU limit gets this many more rounds. One turn can cost a quarter more by chance, for
- * example if the nodes collect garbage in it to return the memory of an earlier row.
+ * example if the nodes collect garbage in it to return the memory of an earlier row. With fewer rounds, one
+ * of the many rows would exceed a limit of 1.1 by chance in most runs.
  */
-const CONFIRMING_ROUNDS = 8;
+const CONFIRMING_ROUNDS = 24;
 
 const OVERWRITES: Work = { operation: 'put', sizeBytes: 4 * KIB, objects: 200 };
 const SMALL_PUTS: Work = { ...OVERWRITES, writesNewKeys: true };
@@ -161,23 +162,50 @@ for (const [index, argument] of positionals.entries()) {
 }
 let exitCode = 0;
 
+function supports({ name }: MeasuredStore, [, { usesNats = false, isVersioned = false }]: Row): boolean {
+  return (!usesNats || name === values.nats) && (!isVersioned || name !== values['no-versioning']);
+}
+
+/**
+ * The stores take turns in each row, because the speed of a shared machine changes within a round. A store
+ * that fails leaves the round.
+ */
+async function measureInTurns(
+  group: readonly MeasuredStore[],
+  round: number,
+  chosen: readonly Row[],
+): Promise<void> {
+  const remaining = new Set(group);
+  const forEachStore = async (step: (store: MeasuredStore) => Promise<void>): Promise<void> => {
+    for (const store of remaining)
+      await step(store).catch((error: unknown) => {
+        console.error(`Round ${round + 1} of ${store.name} is incomplete: ${String(error)}`);
+        remaining.delete(store);
+        exitCode = 1;
+      });
+  };
+  await forEachStore((store) =>
+    store.prepareRound(
+      round,
+      chosen.filter((row) => supports(store, row)),
+    ),
+  );
+  for (const row of chosen)
+    await forEachStore(async (store) => {
+      if (!supports(store, row)) return;
+      const measurement = await store.measureRow(round, row);
+      measurements.push(measurement);
+      if (values.raw !== undefined) appendFileSync(values.raw, `${JSON.stringify(measurement)}\n`);
+    });
+}
+
 async function measureRound(round: number, chosen: readonly Row[]): Promise<void> {
+  // A store's background work slows the next turn, so no store is always the first.
+  if (!values['one-at-a-time'])
+    return measureInTurns(round % 2 === 0 ? stores : stores.toReversed(), round, chosen);
   for (const store of stores) {
-    if (values['one-at-a-time'])
-      for (const other of stores) other.signal(other === store ? 'SIGCONT' : 'SIGSTOP');
-    const supported = chosen.filter(
-      ([, { usesNats = false, isVersioned = false }]) =>
-        (!usesNats || store.name === values.nats) && (!isVersioned || store.name !== values['no-versioning']),
-    );
-    try {
-      for await (const measurement of store.measureRound(round, supported)) {
-        measurements.push(measurement);
-        if (values.raw !== undefined) appendFileSync(values.raw, `${JSON.stringify(measurement)}\n`);
-      }
-    } catch (error) {
-      console.error(`Round ${round + 1} of ${store.name} is incomplete: ${String(error)}`);
-      exitCode = 1;
-    }
+    for (const other of stores) other.signal(other === store ? 'SIGCONT' : 'SIGSTOP');
+    await measureInTurns([store], round, chosen);
   }
 }
 

@@ -82,22 +82,22 @@ export class MeasuredStore {
     for (const pid of this.#store.pids) signalProcess(Number(pid), signal);
   }
 
-  async *measureRound(round: number, rows: readonly Row[]): AsyncGenerator<Measurement> {
+  async prepareRound(round: number, rows: readonly Row[]): Promise<void> {
     await this.#settle();
-    if (round === 0) {
-      for (const [, work] of rows) await this.#loadOf(work);
-      if ((await this.#metrics()).includes('predastore_')) await this.#warmUp(rows);
+    if (round > 0) return;
+    for (const [, work] of rows) await this.#loadOf(work);
+    if ((await this.#metrics()).includes('predastore_')) await this.#warmUp(rows);
+    await this.#settle();
+  }
+
+  async measureRow(round: number, [row, work]: Row): Promise<Measurement> {
+    const figures = await this.#measure(work).catch(async (error: unknown) => {
+      console.error(`${this.name}, ${row}: ${String(error)}. The script repeats this load once.`);
       await this.#settle();
-    }
-    for (const [row, work] of rows) {
-      const figures = await this.#measure(work).catch(async (error: unknown) => {
-        console.error(`${this.name}, ${row}: ${String(error)}. The script repeats this load once.`);
-        await this.#settle();
-        return this.#measure(work);
-      });
-      const memory = { residentMib: this.#memoryMib('VmRSS'), anonymousMib: this.#memoryMib('RssAnon') };
-      yield { store: this.name, row, round, ...figures, ...memory };
-    }
+      return this.#measure(work);
+    });
+    const memory = { residentMib: this.#memoryMib('VmRSS'), anonymousMib: this.#memoryMib('RssAnon') };
+    return { store: this.name, row, round, ...figures, ...memory };
   }
 
   /** Goes backwards, so that the first rows are the ones that ran last. */
