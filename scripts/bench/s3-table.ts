@@ -9,9 +9,9 @@
 // --cpu-limit fails the run if a row costs the first store more than that multiple of the second's CPU time.
 // The first store is compared with the others. The pids are those of a store's server processes: the script
 // reads their CPU time and memory, and with --one-at-a-time it pauses them while it measures another store.
-// --wait gives a command that must succeed before each turn of that store. Give Predastore
+// --wait gives a command that must succeed before each round of that store. Give Predastore
 // `predastore status --wait`, because it elects leaders and sweeps for lost shards after a pause. Before its
-// first turn, Predastore gets a fixed number of requests of each kind, for at most --warm-up seconds each.
+// first round, Predastore gets a fixed number of requests of each kind, for at most --warm-up seconds each.
 // --nats names the store that the variables of `predastore client-key` lead to. Only it gets the NATS rows.
 // --no-versioning names a store that cannot run the rows of versioned buckets.
 // --raw appends each measurement to a file, as a line of JSON. All endpoints take the credentials of
