@@ -67,8 +67,7 @@ export default {
   // One for each of two cores. With more, the timeouts of real servers end while they wait for a core.
   maxWorkers: 2,
   // A worker keeps the modules of all files that it ran, and its collector goes through them again and again.
-  // `npm test` gives the old generation the same initial size, which delays the first full collection.
-  workerIdleMemoryLimit: '1000MB',
+  workerIdleMemoryLimit: '500MB',
   // With the default of half a second, Jest warns of leaks when a worker merely ends slowly.
   workerGracefulExitTimeout: 5_000,
 };
