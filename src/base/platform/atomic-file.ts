@@ -1,15 +1,20 @@
-// Creates directories, and creates and replaces small files, durably and with a given mode. `replaceFile` is
-// atomic: it writes a temporary file, syncs it and renames it.
+// Creates directories, and creates and replaces small files, durably and with a given mode. A file is written
+// and synced under a temporary name first, so that an interruption leaves no part of it under its own name.
 
 import { randomUUID } from 'node:crypto';
-import { lchown, mkdir, open, rename, rm } from 'node:fs/promises';
-import { dirname, resolve } from 'node:path';
+import { lchown, link, mkdir, open, rename, rm } from 'node:fs/promises';
+import { basename, dirname, join, resolve } from 'node:path';
+import { systemCodeOf } from '../core/errors.ts';
 import { ifExists } from './if-exists.ts';
 
 /** Only the owner may read and write the file. */
 export const PRIVATE_MODE = 0o600;
 export const PRIVATE_DIRECTORY_MODE = 0o700;
 export const PUBLIC_MODE = 0o644;
+/** The errors of a file system that has no hard links, such as FAT and some network shares. */
+const NO_HARD_LINKS = ['EPERM', 'ENOTSUP', 'ENOSYS'];
+/** A temporary name repeats only this much of the real one, which may already be as long as a name can be. */
+const NAME_PREFIX_LENGTH = 64;
 
 /** Replaces `path` atomically and durably. After a crash the file has either the old or the new content. */
 export async function replaceFile(
@@ -30,9 +35,26 @@ export async function replaceFile(
   await syncDirectory(dirname(path));
 }
 
-/** Creates `path`, durably; fails with EEXIST when it is there. */
+/**
+ * Creates `path` durably, and fails with EEXIST if it exists. After a crash the file is complete or absent,
+ * unless its file system has no hard links.
+ */
 export async function createFile(path: string, data: string | Uint8Array, mode: number): Promise<void> {
-  await writeNewFile(path, data, mode);
+  // The name is hidden, so that a leftover does not keep `init` or `join` from using the directory.
+  const temporary = join(
+    dirname(path),
+    `.${basename(path).slice(0, NAME_PREFIX_LENGTH)}.${randomUUID()}.new`,
+  );
+  await writeNewFile(temporary, data, mode);
+  try {
+    // Unlike a rename, a link never replaces a file, so only one of two creators succeeds.
+    await link(temporary, path);
+  } catch (error) {
+    if (!NO_HARD_LINKS.includes(systemCodeOf(error) ?? '')) throw error;
+    await writeNewFile(path, data, mode);
+  } finally {
+    await rm(temporary, { force: true });
+  }
   await syncDirectory(dirname(path));
 }
 

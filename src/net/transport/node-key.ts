@@ -2,13 +2,11 @@
 
 import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { constants } from 'node:fs';
-import { link, open, rm, type FileHandle } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { open, type FileHandle } from 'node:fs/promises';
 import { assert } from '../../base/core/assert.ts';
 import { pathExists } from '../../base/platform/if-exists.ts';
 import { isPredastoreError, messageOf, PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
 import { createFile, PRIVATE_MODE } from '../../base/platform/atomic-file.ts';
-import { systemFiles } from '../../base/platform/files.ts';
 import type { PeerId } from './transport.ts';
 
 /** A private key that was verified to be ed25519. */
@@ -69,18 +67,10 @@ export async function loadNodeKey(path: string): Promise<NodeKey> {
 export async function createNodeKey(path: string): Promise<NodeKey> {
   const key = generateNodeKey();
   const pem = key.privateKey.export({ type: 'pkcs8', format: 'pem' });
-  const directory = dirname(path);
-  const temporary = join(directory, `.${basename(path)}.${key.peerId.slice(0, 16)}.tmp`);
   try {
-    await createFile(temporary, pem, PRIVATE_MODE);
-    // Unlike a rename, a link never replaces a file, so only one of two creators wins and an existing
-    // identity is kept.
-    await link(temporary, path);
-    await systemFiles.syncDirectory(directory);
+    await createFile(path, pem, PRIVATE_MODE);
   } catch (error) {
     throw invalid(path, `cannot be created: ${messageOf(error)}`, error);
-  } finally {
-    await rm(temporary, { force: true });
   }
   return key;
 }

@@ -219,7 +219,7 @@ async function readState(file: string): Promise<SetupState | undefined> {
   if (other !== undefined && other.pid !== process.pid)
     throw configRefusal(`process ${other.pid} is setting up ${dirname(file)}`, 'Wait until it has ended');
   const content = await readFile(file, 'utf8');
-  // Only the first write is not atomic, and nothing was written before it.
+  // Only the first write can be incomplete (see `createFile`), and nothing was written before it.
   if (!content.endsWith('\n')) return { command: '', options: {}, isWritten: false };
   const state: unknown = JSON.parse(content);
   if (stateFields(state) === undefined) return state as SetupState;

@@ -3,6 +3,7 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   rmSync,
   statSync,
@@ -31,10 +32,31 @@ describe('the master key file', () => {
     expect(readFileSync(file)).toHaveLength(32);
   });
 
+  test('may have the longest name that a file system allows', async () => {
+    const longest = join(directory, '鍵'.repeat(85));
+    await createMasterKey(longest, systemRandom);
+    expect(await loadMasterKey(longest)).toHaveLength(32);
+  });
+
   test('is never overwritten', async () => {
     writeFileSync(file, 'precious');
     await expect(createMasterKey(file, systemRandom)).rejects.toMatchObject({ code: 'invalid-key-file' });
     expect(readFileSync(file, 'utf8')).toBe('precious');
+    expect(readdirSync(directory)).toEqual(['encryption.key']);
+  });
+
+  test('has no name until it is complete, so that a killed command can be repeated', async () => {
+    const existed = [];
+    function* halves() {
+      for (const byte of [1, 2]) {
+        existed.push(existsSync(file));
+        yield Buffer.alloc(16, byte);
+      }
+    }
+    await createMasterKey(file, { ...systemRandom, bytes: halves });
+    expect(existed).toEqual([false, false]);
+    expect(await loadMasterKey(file)).toEqual(Buffer.concat([...halves()]));
+    expect(readdirSync(directory)).toEqual(['encryption.key']);
   });
 
   test('that an interrupted start left empty is distinguished from one of a wrong size', async () => {
@@ -45,7 +67,7 @@ describe('the master key file', () => {
   test('that was only partly written is removed', async () => {
     const random = { ...systemRandom, bytes: () => ({}) };
     await expect(createMasterKey(file, random)).rejects.toThrow(/cannot be written/);
-    expect(existsSync(file)).toBe(false);
+    expect(readdirSync(directory)).toEqual([]);
   });
 
   test.each([31, 33, 44, 64])('of %i bytes is refused', async (bytes) => {
