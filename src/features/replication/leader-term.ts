@@ -209,10 +209,12 @@ export class LeaderTerm {
     await this.#noteProgress(current.map(({ config }) => config.name));
   }
 
+  /** Lifecycle rules read the stored progress, so the end of a verification cannot wait for the lease. */
   async #noteProgress(sites: readonly string[]): Promise<void> {
     const busy = sites.filter((site) => this.#activeSite(site)?.isVerifying !== false);
+    const hasFinishedSite = sites.some((site) => !busy.includes(site) && this.isVerifyingAt(site));
     if (busy.length === 0) this.#verifiedRequest = this.#verifyRequest;
-    if (!sites.some((site) => !busy.includes(site) && this.isVerifyingAt(site))) return;
+    if (!hasFinishedSite) return;
     const behind = busy.map((site) => ({ site, request: doneAt(this.#progress, site) }));
     await this.#parts.controls.noteProgress({ request: this.#verifyRequest, behind });
   }

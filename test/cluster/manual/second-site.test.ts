@@ -89,6 +89,8 @@ test('a failback brings the objects, deletions, locks and tags of the failover',
 test('expiry waits for a version that the other site lacks, and then stays at its own site', async () => {
   const s3 = s3At(edge);
   await s3.putObject({ Bucket, Key: 'logs/sent', Body: 'text' });
+  // A verification keeps every version, but only until the status says that it has ended.
+  await edge.json('replication', 'verify');
   await untilCaughtUp(edge);
   await edge.json('replication', 'pause');
   await s3.putObject({ Bucket, Key: 'logs/waiting', Body: 'text' });

@@ -2,7 +2,9 @@
 
 import { expect, test } from '@jest/globals';
 import { claimsOf } from '../../../../src/features/replication/claims.ts';
+import { unfinishedAt } from '../../../../src/features/replication/controls.ts';
 import { memorySites } from '../../../support/memory-sites.ts';
+import { ReplicationBench } from '../../../support/replication-bench.ts';
 import { someBucket } from '../../../support/sample-records.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 
@@ -25,6 +27,19 @@ test.each([
   ['a replicated version during a verification', COMPLETED, { verifications: [{ site: 'far' }] }],
 ])('%s is claimed', async (_title, fields, situation) => {
   expect(await isClaimed(fields, situation)).toBe(true);
+});
+
+test('the end of a verification is stored for the claims before the status reports it', async () => {
+  const bench = new ReplicationBench();
+  bench.addBucket('photos');
+  await bench.put('photos', 'key', { replication: 'COMPLETED' });
+  await bench.controls.request({ action: 'verify' });
+  await bench.start();
+  // The leader has not renewed its lease yet, which would also store the request.
+  await bench.clock.advance(1_000);
+  const [{ verifying }, stored] = [await bench.status(), await bench.controls.unfinished()];
+  await bench.stop();
+  expect([verifying, unfinishedAt(stored, 'far')]).toEqual([false, []]);
 });
 
 test.each([
