@@ -6,10 +6,11 @@
 
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { systemCodeOf } from '../../base/core/errors.ts';
+import { PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
 import { PUBLIC_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
+import { startTicksOf } from '../../base/platform/process-start.ts';
 import { count, fields, parsed, text, type TypeOf } from '../../contracts/stored-fields.ts';
 
 /** `startTicks` is the time between boot and the start of the process, in the kernel's clock ticks. */
@@ -17,19 +18,11 @@ const recordFields = fields({ pid: count, startTicks: text }, {});
 export type ProcessRecord = TypeOf<typeof recordFields>;
 
 const POLL_MS = 20;
-/** Fields of /proc/<pid>/stat after the command name, which may itself hold blanks and brackets. */
-const STATE_FIELD = 0;
-const START_FIELD = 19;
 
 /** The record of a running process; undefined when there is none with this pid. */
 export async function recordOf(pid: number): Promise<ProcessRecord | undefined> {
-  const stat = await ifExists(readFile(`/proc/${pid}/stat`, 'utf8'), ['ESRCH']);
-  if (stat === undefined) return undefined;
-  const columns = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  const startTicks = columns[START_FIELD];
-  // A zombie has exited, but its parent has not reaped it yet.
-  if (startTicks === undefined || columns[STATE_FIELD] === 'Z') return undefined;
-  return { pid, startTicks };
+  const startTicks = startTicksOf(await ifExists(readFile(`/proc/${pid}/stat`, 'utf8'), ['ESRCH']));
+  return startTicks === undefined ? undefined : { pid, startTicks };
 }
 
 export async function writeRecord(file: string, pid: number): Promise<void> {
@@ -64,6 +57,8 @@ export interface StopOptions {
    * Called repeatedly after SIGTERM with the time since then. SIGKILL is sent when it first returns false.
    */
   readonly mayGoOn: (waitedMs: number, pid: number) => boolean | Promise<boolean>;
+  /** How long to wait after SIGKILL, which does not end a thread that waits for a disk. Default: no limit. */
+  readonly afterKillMsMax?: number;
 }
 
 /** Stops the recorded process with SIGTERM, then SIGKILL. Returns false if it was not running. */
@@ -74,16 +69,23 @@ export async function stopRecorded(file: string, options: StopOptions): Promise<
   return found !== undefined;
 }
 
-export async function endProcess(found: ProcessRecord, { clock, mayGoOn }: StopOptions): Promise<void> {
+export async function endProcess(found: ProcessRecord, options: StopOptions): Promise<void> {
+  const { clock, mayGoOn, afterKillMsMax = Infinity } = options;
   const isRunning = async (): Promise<boolean> =>
     (await recordOf(found.pid))?.startTicks === found.startTicks;
   signalProcess(found.pid, 'SIGTERM');
   const sinceMs = clock.monotonicMs();
+  let killedMs: number | undefined;
   while (await isRunning()) {
-    if (!(await mayGoOn(clock.monotonicMs() - sinceMs, found.pid))) {
+    if (killedMs === undefined && !(await mayGoOn(clock.monotonicMs() - sinceMs, found.pid))) {
       signalProcess(found.pid, 'SIGKILL');
-      while (await isRunning()) await clock.sleep(POLL_MS);
-      return;
+      killedMs = clock.monotonicMs();
+    } else if (killedMs !== undefined && clock.monotonicMs() - killedMs > afterKillMsMax) {
+      const remedy = 'It probably waits for a disk. Check the disks, and try again';
+      throw new PredastoreError(
+        'store-failed',
+        `process ${found.pid} has not ended after SIGKILL. ${remedy}.`,
+      );
     }
     await clock.sleep(POLL_MS);
   }

@@ -10,6 +10,7 @@ import { pid } from 'node:process';
 import { PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
 import { bootId } from '../../base/platform/boot-id.ts';
 import type { Files } from '../../base/platform/files.ts';
+import { startTicksOf } from '../../base/platform/process-start.ts';
 import { onDisk } from './disk-errors.ts';
 import type { ShardIndex } from './index/shard-index.ts';
 
@@ -103,13 +104,9 @@ function lives(owner: Owner, mine: Owner): boolean {
   return startOf(owner.pid) === owner.started;
 }
 
-/**
- * When a process started, from field 22 of its stat line (the name before may hold spaces); `undefined` when
- * it is gone.
- */
+/** Undefined if the process has ended. */
 function startOf(processId: number): string | undefined {
-  const line = readIfPresent(`/proc/${processId}/stat`);
-  return line?.slice(line.lastIndexOf(')') + 2).split(' ')[19];
+  return startTicksOf(readIfPresent(`/proc/${processId}/stat`));
 }
 
 function readIfPresent(path: string): string | undefined {

@@ -77,7 +77,11 @@ export class ClusterDirectory {
       }
       return clock.monotonicMs() - serverEndedMs < LAST_STEPS_MS;
     };
-    const stopped = await stopRecorded(this.recordFile(id), { clock, mayGoOn });
+    const stopped = await stopRecorded(this.recordFile(id), {
+      clock,
+      mayGoOn,
+      afterKillMsMax: STOP_GRACE_MS,
+    });
     await stopRecorded(this.natsRecord(id), stoppingServer);
     return stopped;
   }

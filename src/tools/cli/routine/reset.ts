@@ -260,7 +260,11 @@ async function stop({ directory, basePath, data }: RemovedNode): Promise<void> {
     await (await findSystemService(thisSystem, basePath)).unit?.stop();
   const running = await runningNode(data);
   if (running !== undefined)
-    await endProcess(running, { clock: systemClock, mayGoOn: (waitedMs) => waitedMs < STOP_MS_MAX });
+    await endProcess(running, {
+      clock: systemClock,
+      mayGoOn: (waitedMs) => waitedMs < STOP_MS_MAX,
+      afterKillMsMax: STOP_MS_MAX,
+    });
   await stopLeftoverServer(data.nats, { clock: systemClock, logger: silentLogger });
 }
 
