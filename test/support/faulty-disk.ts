@@ -80,6 +80,8 @@ export class FaultyDisk {
   readonly path: string;
   readonly #namespace: MountNamespace;
   readonly #image: string;
+  /** The blocks that ext4 keeps for itself while the disk is not full. */
+  #usualReserve = '';
 
   constructor(namespace: MountNamespace, image: string, path: string, mib: number) {
     this.#namespace = namespace;
@@ -92,16 +94,18 @@ export class FaultyDisk {
     this.#shell('rmdir "$2/lost+found"; chmod 700 "$2"');
   }
 
-  /** Another program takes all free space. Calling it again takes what was freed meanwhile. */
+  /**
+   * Leaves no free space, not even what is freed later. A program that fills the disk again and again would
+   * leave moments in which it takes writes.
+   */
   fill(): void {
-    const ballast = this.#shell('mktemp "$2/ballast.XXXXXX"');
-    const most = '$(($(df -B1 --output=avail "$2" | tail -1) - 4000000))';
-    // Both end with "No space left on device" sooner or later.
-    this.#shell(`fallocate -l ${most} "$3" || true; cat /dev/zero >> "$3" || true`, ballast);
+    const setting = this.#sysfsFile('reserved_clusters');
+    this.#usualReserve = this.#shell('cat "$3"', setting);
+    this.#shell('stat --file-system --format %b "$2" > "$3"', setting);
   }
 
   free(): void {
-    this.#shell('rm -f "$2"/ballast.*');
+    this.#shell('echo "$4" > "$3"', this.#sysfsFile('reserved_clusters'), this.#usualReserve);
   }
 
   /** The device fails every write, so `fsync` and direct writes return EIO. Reads go on. */
@@ -115,9 +119,8 @@ export class FaultyDisk {
 
   /** As ext4 does after an error with `errors=remount-ro`. Only `checkAndMount` ends that. */
   turnReadOnly(): void {
-    const device = basename(this.#shell('findmnt -no SOURCE --mountpoint "$2"'));
     this.#shell('mount -o remount,errors=remount-ro "$2"');
-    this.#shell('echo test > "/sys/fs/ext4/$3/trigger_fs_error"', device);
+    this.#shell('echo test > "$3"', this.#sysfsFile('trigger_fs_error'));
   }
 
   /** Unmounts, repairs and mounts the file system. A program that is exiting may still have it open. */
@@ -126,6 +129,10 @@ export class FaultyDisk {
     // Exit code 1 means that errors were corrected.
     this.#shell('e2fsck -fy "$1" || [ $? = 1 ]');
     this.#mount();
+  }
+
+  #sysfsFile(name: string): string {
+    return join('/sys/fs/ext4', basename(this.#shell('findmnt -no SOURCE --mountpoint "$2"')), name);
   }
 
   #mount(): void {

@@ -16,8 +16,6 @@ import { PLAIN, VERSIONED } from './ledger.ts';
 
 interface DiskFault {
   readonly begin: (disk: FaultyDisk) => void;
-  /** Runs five times a second while clients write. */
-  readonly renew?: (disk: FaultyDisk) => void;
   readonly end: (disk: FaultyDisk, machine: Machine) => Promise<void> | void;
   /** Without clients, only the node's own probes can notice the fault. */
   readonly hasWriters: boolean;
@@ -29,8 +27,6 @@ const WAITING = 'is restarted once its disk takes writes';
 const FAULTS: Record<string, DiskFault> = {
   'is briefly full': {
     begin: (disk) => disk.fill(),
-    // Compaction may free some room.
-    renew: (disk) => disk.fill(),
     end: (disk) => disk.free(),
     hasWriters: true,
   },
@@ -79,7 +75,7 @@ async function diskFails(site: Deployment, verdict, fault: DiskFault, isLeader: 
   // A node gives up a disk that fails, and a remount undoes what was not synced.
   site.noteLoss(victim, { isLasting: true });
   fault.begin(disk);
-  const stopWriting = fault.hasWriters ? keepWriting(entry, () => fault.renew?.(disk)) : undefined;
+  const stopWriting = fault.hasWriters ? keepWriting(entry) : undefined;
   try {
     await until(async () => (await logged(WAITING)) > 0, WAIT_MS);
     await until(async () => (await readinessOf(victim)) === 503 || verdict.failures_tolerated > 0, WAIT_MS);
@@ -115,10 +111,9 @@ async function expectNotCounted(site: Deployment, verdict, victim: Machine, entr
 }
 
 /** Writes mostly delete markers, which a full disk does not stop. Returns the function that stops. */
-function keepWriting(machine: Machine, renew: () => void): () => Promise<void> {
+function keepWriting(machine: Machine): () => Promise<void> {
   const s3 = machine.s3();
   const stopping = new AbortController();
-  const timer = setInterval(renew, 200);
   const writing = (async () => {
     for (let count = 0; !stopping.signal.aborted; count += 1) {
       const command =
@@ -130,7 +125,6 @@ function keepWriting(machine: Machine, renew: () => void): () => Promise<void> {
     }
   })();
   return () => {
-    clearInterval(timer);
     stopping.abort();
     return writing;
   };
