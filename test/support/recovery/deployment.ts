@@ -274,10 +274,15 @@ export class Deployment {
     await this.stop(stopped);
     const warning = `With ${stopped.length} nodes down, reads continue but writes fail (write_floor).`;
     if (!reasons.includes(warning)) return this.expectServing(survivor);
-    const Tagging = { TagSet: [{ Key: 'stopped', Value: String(stopped.length) }] };
-    const [s3, tags] = [survivor.s3(3), { Bucket: PLAIN, Key: 'overwritten', Tagging }];
+    return this.expectChangingMetadata(survivor);
+  }
+
+  /** The node changes tags, which needs no room for shards, and returns everything. */
+  async expectChangingMetadata(machine: Machine): Promise<void> {
+    const Tagging = { TagSet: [{ Key: 'changed', Value: randomBytes(4).toString('hex') }] };
+    const [s3, tags] = [machine.s3(3), { Bucket: PLAIN, Key: 'overwritten', Tagging }];
     await until(() => s3.send(new PutObjectTaggingCommand(tags)).then(() => true), WAIT_MS);
-    await this.expectIntact([survivor]);
+    await this.expectIntact([machine]);
   }
 
   /** The cluster is as healthy as before, takes writes, and has kept everything. */

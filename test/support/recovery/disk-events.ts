@@ -19,6 +19,8 @@ interface DiskFault {
   readonly end: (disk: FaultyDisk, machine: Machine) => Promise<void> | void;
   /** Without clients, only the node's own probes can notice the fault. */
   readonly hasWriters: boolean;
+  /** Every shape needs all nodes for its shards, and a shard without room fails an upload with 507. */
+  readonly refusesUploads?: true;
 }
 
 const RESTART = 'restarting nats-server';
@@ -29,6 +31,7 @@ const FAULTS: Record<string, DiskFault> = {
     begin: (disk) => disk.fill(),
     end: (disk) => disk.free(),
     hasWriters: true,
+    refusesUploads: true,
   },
   'returns I/O errors': {
     begin: (disk) => disk.failWrites(),
@@ -80,6 +83,8 @@ async function diskFails(site: Deployment, verdict, fault: DiskFault, isLeader: 
     await until(async () => (await logged(WAITING)) > 0, WAIT_MS);
     await until(async () => (await readinessOf(victim)) === 503 || verdict.failures_tolerated > 0, WAIT_MS);
     await expectNotCounted(site, verdict, victim, entry);
+    if (verdict.failures_tolerated > 0)
+      await (fault.refusesUploads ? site.expectChangingMetadata(entry) : site.expectServing(entry));
     expect(await logged(RESTART)).toBe(0);
   } finally {
     await stopWriting?.();
@@ -107,7 +112,6 @@ async function expectNotCounted(site: Deployment, verdict, victim: Machine, entr
     entry,
   );
   expect(health.failures_tolerated).toBeLessThan(verdict.failures_tolerated);
-  await site.expectServing(entry);
 }
 
 /** Writes mostly delete markers, which a full disk does not stop. Returns the function that stops. */
