@@ -9,8 +9,8 @@ import type { ClassDefinition } from '../../src/contracts/storage-classes.ts';
 import * as codec from '../../src/metadata/records/record-codec.ts';
 import * as subjects from '../../src/metadata/subjects.ts';
 import type { Bus } from '../../src/net/bus/connection.ts';
-import { StreamAdmin } from '../../src/net/bus/jetstream/stream-admin.ts';
 import { NO_READ_CACHE, TestCluster, type TestClusterOptions } from './cluster.ts';
+import { storedRecord } from './metadata-stream.ts';
 import { until } from './until.ts';
 
 /** The disks share the file system of the test machine, which may be nearly full. */
@@ -58,7 +58,7 @@ export class ClassCluster {
   async defineClasses(storageClasses: readonly ClassDefinition[]): Promise<void> {
     // A cluster that began with files gets its cluster record with the first stored setting.
     await this.cluster.ask(1, 'AdminChangeSetting', { key: 's3.signature_v2', value: 'none' });
-    const before = codec.decodeCluster(await this.#stored(subjects.CLUSTER_SUBJECT));
+    const before = codec.decodeCluster(await storedRecord(this.#bus, subjects.CLUSTER_SUBJECT));
     const record = { ...before, storageClasses, epoch: before.epoch + 1, changed: new Date().toISOString() };
     await this.#bus.control.nats.request(subjects.CLUSTER_SUBJECT, codec.encodeRecord(record), {
       timeout: 30_000,
@@ -73,12 +73,12 @@ export class ClassCluster {
 
   /** The current record of a key, from the metadata stream. */
   async record(bucket: string, key: string): Promise<ObjectRecord> {
-    const { id } = codec.decodeBucket(await this.#stored(subjects.bucketSubject(bucket)));
-    return codec.decodeObject(await this.#stored(subjects.objectSubject(id, key)));
+    const { id } = codec.decodeBucket(await storedRecord(this.#bus, subjects.bucketSubject(bucket)));
+    return codec.decodeObject(await storedRecord(this.#bus, subjects.objectSubject(id, key)));
   }
 
   async ring(): Promise<RingRecord> {
-    return codec.decodeRing(await this.#stored(subjects.RING_SUBJECT));
+    return codec.decodeRing(await storedRecord(this.#bus, subjects.RING_SUBJECT));
   }
 
   /** The layout that the record gives each blob of an object, such as `2+1 ssd` or `2+1 any`. */
@@ -111,15 +111,8 @@ export class ClassCluster {
       await change({ action: 'add', path, kind });
     }
     await until(async () => {
-      const { diskKinds = {} } = codec.decodeNode(await this.#stored(subjects.nodeSubject(node)));
+      const { diskKinds = {} } = codec.decodeNode(await storedRecord(this.#bus, subjects.nodeSubject(node)));
       return Object.values(diskKinds).reduce((sum, { disks }) => sum + disks, 0) === 1 + others.length;
     }, LIMIT_MS);
-  }
-
-  async #stored(subject: string): Promise<Buffer> {
-    const { streams } = (await StreamAdmin.open(this.#bus.control)).manager;
-    const message = await streams.getMessage(subjects.METADATA_STREAM, { last_by_subj: subject });
-    if (message === null) throw new Error(`no record at ${subject}`);
-    return Buffer.from(message.data);
   }
 }

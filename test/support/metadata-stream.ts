@@ -1,5 +1,5 @@
-// Truncates or replaces the metadata stream of a running cluster. An election may drop any request, so every
-// step is repeated until JetStream has confirmed it.
+// Reads, truncates or replaces the metadata stream of a running cluster. An election may drop any request, so
+// every step is repeated until JetStream has confirmed it.
 
 import { jetstreamManager } from '@nats-io/jetstream';
 import { systemClock } from '../../src/base/platform/clock.ts';
@@ -9,6 +9,14 @@ import { until, untilValue } from './until.ts';
 
 const STREAM = 'KV_s3';
 const MARKS_AT_ONCE = 250;
+
+/** The last record of a subject as the stream has it. Throws if there is none. */
+export async function storedRecord(bus: Bus, subject: string): Promise<Buffer> {
+  const { streams } = await jetstreamManager(bus.control.nats, { checkAPI: false });
+  const message = await untilValue(() => streams.getMessage(STREAM, { last_by_subj: subject }));
+  if (message === null) throw new Error(`no record at ${subject}`);
+  return Buffer.from(message.data);
+}
 
 /**
  * Writes about `messages` barrier messages, which views ignore, and waits until the nodes have truncated

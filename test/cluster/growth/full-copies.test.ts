@@ -13,10 +13,10 @@ import {
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
 import { decodeBucket, decodeObject } from '../../../src/metadata/records/record-codec.ts';
-import { bucketSubject, METADATA_STREAM, objectSubject } from '../../../src/metadata/subjects.ts';
+import { bucketSubject, objectSubject } from '../../../src/metadata/subjects.ts';
 import { NO_READ_CACHE, TestCluster } from '../../support/cluster.ts';
+import { storedRecord } from '../../support/metadata-stream.ts';
 import { until } from '../../support/until.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
@@ -38,11 +38,8 @@ async function read(node: number, Key: string, more = {}): Promise<Buffer> {
 }
 
 async function blobOf(key: string, bucket = Bucket) {
-  const { streams } = (await StreamAdmin.open(bus.control)).manager;
-  const stored = async (subject: string) =>
-    Buffer.from((await streams.getMessage(METADATA_STREAM, { last_by_subj: subject })).data);
-  const { id } = decodeBucket(await stored(bucketSubject(bucket)));
-  return decodeObject(await stored(objectSubject(id, key))).blobs[0];
+  const { id } = decodeBucket(await storedRecord(bus, bucketSubject(bucket)));
+  return decodeObject(await storedRecord(bus, objectSubject(id, key))).blobs[0];
 }
 
 const copiesFrom = (home: number, m = 1) => ({

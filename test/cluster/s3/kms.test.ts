@@ -23,10 +23,10 @@ import {
   UploadPartCopyCommand,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { jetstreamManager } from '@nats-io/jetstream';
 import { packRecord } from '../../../src/metadata/rows/packed-record.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { TestCluster, TEST_CREDENTIALS, TEST_REGION } from '../../support/cluster.ts';
+import { storedRecord } from '../../support/metadata-stream.ts';
 import { until } from '../../support/until.ts';
 import { BOUNDARY, formBody, signedFields } from '../../support/upload-form.ts';
 
@@ -432,8 +432,7 @@ async function storedKey(id, change) {
   const bus = await cluster.nodeBus();
   try {
     const subject = `$KV.s3.k.kms.${id}`;
-    const { streams } = await jetstreamManager(bus.control.nats);
-    const record = (await streams.getMessage('KV_s3', { last_by_subj: subject })).json();
+    const record = JSON.parse(String(await storedRecord(bus, subject)));
     if (change !== undefined)
       await bus.control.ask(subject, JSON.stringify({ ...record, ...change }), 10_000);
     return record;

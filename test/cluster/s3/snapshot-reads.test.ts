@@ -8,7 +8,6 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import * as sdk from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { jetstreamManager } from '@nats-io/jetstream';
 import { connectStore, optionsFrom } from '../../../src/net/client/index.ts';
 import { hasAwsClients, runAws } from '../../support/aws-clients/pinned-clients.ts';
 import { awsSigner } from '../../support/aws-signer.ts';
@@ -16,6 +15,7 @@ import { TEST_CREDENTIALS, TEST_KEYS, TEST_REGION, TestCluster } from '../../sup
 import { CLIENT_LIMIT_MS, isInstalled, runClient } from '../../support/outside-client.ts';
 import { refusal } from '../../support/sdk.ts';
 import { clientEnvironment } from '../../support/tenants/two-sites.ts';
+import { storedRecord } from '../../support/metadata-stream.ts';
 import { until } from '../../support/until.ts';
 
 const DOMAIN = 's3.test.example';
@@ -177,8 +177,7 @@ async function endWaitingPeriod(id) {
   const bus = await cluster.nodeBus();
   try {
     const subject = `$KV.s3.k.kms.${id}`;
-    const { streams } = await jetstreamManager(bus.control.nats);
-    const record = (await streams.getMessage('KV_s3', { last_by_subj: subject })).json();
+    const record = JSON.parse(String(await storedRecord(bus, subject)));
     const due = { ...record, deletes: new Date().toISOString(), waitDays: 0 };
     await bus.control.ask(subject, JSON.stringify(due), 10_000);
   } finally {
