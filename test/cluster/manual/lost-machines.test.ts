@@ -8,6 +8,7 @@ import { commandsOn, runProcedure } from '../../support/procedures/runner.ts';
 import { Store } from '../../support/procedures/store.ts';
 import { FILES } from '../../support/procedures/writes.ts';
 import { Deployment, WAIT_MS } from '../../support/recovery/deployment.ts';
+import { until } from '../../support/until.ts';
 
 const START = 'systemctl start predastore';
 
@@ -30,6 +31,12 @@ function recoverOn(machine, block: string) {
   return [...commandsOn(machine, commands), () => machine.launch()];
 }
 
+/** `recover` refuses a new machine while the survivor is still starting. Without --apply it changes nothing. */
+async function untilSurvivorAnswers(machine) {
+  const plan = `predastore recover --peer ${site.first.address}`;
+  await until(() => site.run(machine, plan).then(() => true), WAIT_MS);
+}
+
 test('Too many lost machines', () => {
   const [onSurvivor, onNewMachine] = documentedCommands('recovery.md', 'Too many lost machines', 2);
   const lost = site.members.slice(1);
@@ -43,6 +50,7 @@ test('Too many lost machines', () => {
       }
       return [
         ...recoverOn(site.first, onSurvivor),
+        () => untilSurvivorAnswers(lost[0]),
         ...lost.flatMap((machine) => recoverOn(machine, onNewMachine)),
       ];
     },
