@@ -320,10 +320,10 @@ export class OperationExchange {
     const fitsInline = body.lengthBytes <= Math.min(INLINE_BODY_BYTES_MAX, this.#roomBytes());
     if (this.#accept.stream === true && fitsInline && result.length * 6 < HEADER_ROOM_BYTES / 2) {
       const isPaced = this.#accept.confirm === true && body.lengthBytes > UNPACED_BYTES_MAX;
-      const path = this.#slowPathFor(body);
-      if (path !== undefined) await this.#offerStream(result, headers, body, path);
+      const path = this.#slowPathFor(body.lengthBytes);
+      if (path !== undefined) await this.#offerStream(result, headers, body, { path });
       else if (isPaced && !isImportedReply(this.#replyTo)) await this.#replyInTurn(result, headers, body);
-      else this.#replyInline(result, headers, await collectExactly(body));
+      else await this.#replyAfterRead(result, headers, await collectExactly(body));
     } else if (this.#accept.stream === true) {
       await this.#offerStream(result, headers, body);
     } else {
@@ -332,11 +332,19 @@ export class OperationExchange {
   }
 
   /** A lone call or an earlier release confirms nothing. A slow read then shows that links may be full. */
-  #slowPathFor({ lengthBytes }: OutgoingBody): SendPath | undefined {
+  #slowPathFor(lengthBytes: number): SendPath | undefined {
     const { replies } = this.#parts;
     if (this.#accept.node !== true || lengthBytes <= UNPACED_BYTES_MAX) return undefined;
     const mayQueue = this.#accept.confirm === true || this.#elapsedMs() >= SLOW_READ_MS;
     return mayQueue ? replies.slowPathTo(this.#replyTo, lengthBytes) : undefined;
+  }
+
+  /** A handler may return before it has read the shards, so a read can turn out to be slow only now. */
+  async #replyAfterRead(result: string, headers: MsgHdrs, bytes: Buffer): Promise<void> {
+    const path = this.#slowPathFor(bytes.length);
+    const release = path && this.#parts.replies.tryReserve(this.#context.accountId ?? '', bytes.length);
+    if (release === undefined) this.#replyInline(result, headers, bytes);
+    else await this.#offerStream(result, headers, bodyOf(bytes), { path, onEnd: release });
   }
 
   #replyInline(result: string, headers: MsgHdrs, bytes: Buffer): void {
@@ -389,7 +397,13 @@ export class OperationExchange {
     await this.#offerStream('', headers, bodyOf(result));
   }
 
-  async #offerStream(result: string, headers: MsgHdrs, body: OutgoingBody, path?: SendPath): Promise<void> {
+  /** Calls `onEnd` once, when the body is no longer needed. */
+  async #offerStream(
+    result: string,
+    headers: MsgHdrs,
+    body: OutgoingBody,
+    { path, onEnd }: { readonly path?: SendPath | undefined; readonly onEnd?: () => void } = {},
+  ): Promise<void> {
     let sender: BodySender;
     let window: StreamWindow | undefined;
     try {
@@ -408,10 +422,11 @@ export class OperationExchange {
       headers.append(HEADER.body, headerJson(header));
     } catch (error) {
       window?.release();
+      onEnd?.();
       await releaseBody(body);
       throw error;
     }
-    supervise(this.#sendBody(sender, window), this.#parts.logger, 'sending a body');
+    supervise(this.#sendBody(sender, window).finally(onEnd), this.#parts.logger, 'sending a body');
     this.#respond(result, this.#withNode(headers));
   }
 

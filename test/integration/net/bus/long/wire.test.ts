@@ -3,6 +3,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import type { NatsConnection } from '@nats-io/transport-node';
 
+import { collect } from '../../../../../src/base/core/body.ts';
 import { S3Error } from '../../../../../src/contracts/s3-errors.ts';
 import { systemClock } from '../../../../../src/base/platform/clock.ts';
 import { BusFixture, md5, patternBytes, serve } from '../../../../support/bus-fixture.ts';
@@ -73,6 +74,58 @@ describe('a body from a plain client', () => {
     expect(document['Code']).toBe('InvalidRequest');
     expect(document['Message']).toMatch(/Range.*S3-Accept/);
     expect(fixture.store.openReads).toBe(0);
+  });
+});
+
+describe('the reply to a lone call whose shards arrive slowly', () => {
+  const bytes = patternBytes(512 * KIB);
+  const ACCEPT = { 'S3-Accept': '{"v":1,"stream":true,"node":true}' };
+
+  async function* slowShards() {
+    await systemClock.sleep(200);
+    yield bytes;
+  }
+
+  async function get() {
+    const reply = await request(nc, 's3.getobject', JSON.stringify({ Bucket: 'b', Key: 'k' }), ACCEPT);
+    return JSON.parse(reply.headers.get('S3-Body'));
+  }
+
+  const decline = ({ ack }) => nc.publish(`${ack}.x`, '{"Code":"RequestTimeout","Message":"declined"}');
+
+  beforeEach(async () => {
+    const handler = serve('GetObject', async () => ({
+      result: { ContentLength: bytes.length },
+      body: { lengthBytes: bytes.length, bytes: slowShards() },
+    }));
+    const bus = await fixture.bus('node');
+    await fixture.node(1, { bus, operations: [handler] });
+    // Only the embedded servers are known to allow streams to every caller.
+    const info = { ...bus.control.nats.info, server_name: 'predastore-1', auth_required: true };
+    Object.defineProperty(bus.control.nats, 'info', { value: info });
+  });
+
+  // In one message, it would hold up the route for seconds, and the callers would take the node for silent.
+  test('is a stream', async () => {
+    const offer = await get();
+    expect(offer).toMatchObject({ kind: 'stream', length: bytes.length });
+    decline(offer);
+    const client = await fixture.client();
+    const context = { requestId: 'r' };
+    const { body } = await client.call('GetObject', { Bucket: 'b', Key: 'k' }, { context });
+    expect((await collect(body.bytes, bytes.length)).equals(bytes)).toBe(true);
+  });
+
+  test('is one message while the bodies of waiting streams fill their memory', async () => {
+    const streams = [];
+    for (let offers = []; offers.every(({ kind }) => kind === 'stream');) {
+      offers = await Promise.all(Array.from({ length: 16 }, get));
+      streams.push(...offers.filter(({ kind }) => kind === 'stream'));
+    }
+    expect(streams.length).toBeGreaterThan(0);
+    expect(streams.length * bytes.length).toBeLessThanOrEqual(40 * MIB);
+    streams.forEach(decline);
+    await until(async () => (await get()).kind === 'stream');
   });
 });
 
