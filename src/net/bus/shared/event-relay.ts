@@ -31,7 +31,10 @@ export type RelayedEvent = TypeOf<typeof eventFields>;
 /** The note on an event that its publisher hands to a relay. The queue group skips such an event. */
 export const HANDED_OVER = 'handed-over';
 
-/** The reply is the name of a relay. */
+/**
+ * Every relay replies with its name, and the publisher takes the first reply. In a queue group, all requests
+ * of a search could reach silent members.
+ */
 export const FIND_RELAY = new PeerEndpoint({
   subject: 's3.relay.find',
   request: plainText,
@@ -82,7 +85,7 @@ export class EventRelay {
       RELAY_EVENT.at(this.#name).serve(this.#own, ({ subject, messageId, document }) =>
         this.#relay(subject, messageId, document) ? this.#confirm() : undefined,
       ),
-      FIND_RELAY.serveInQueue(this.#own, () => (this.#canSend ? this.#confirm() : undefined)),
+      FIND_RELAY.serve(this.#own, () => (this.#canSend ? this.#confirm() : undefined)),
     ];
   }
 

@@ -98,6 +98,17 @@ test('no event is lost, whichever relay freezes', async () => {
   }
 }, 120_000);
 
+test('no event is lost while a single relay of many answers', async () => {
+  const { control } = await shared.bus('frozen relays');
+  const frozen = await nodeThat((connection) =>
+    Array.from({ length: 500 }, () => new EventRelay(connection, control, noMetrics)),
+  );
+  frozen.isFrozen = true;
+  await relay();
+  const { publish, received } = await publisher();
+  expect(await publish()).toEqual(received);
+}, 120_000);
+
 test('a relay of an earlier release, which knows only the queue group, receives every event', async () => {
   const { control } = await shared.bus('earlier relay');
   const onMessage = ({ subject, data }) => control.publish(subject, data);
