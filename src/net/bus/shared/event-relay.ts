@@ -32,8 +32,8 @@ export type RelayedEvent = TypeOf<typeof eventFields>;
 export const HANDED_OVER = 'handed-over';
 
 /**
- * Every relay replies with its name, and the publisher takes the first reply. In a queue group, all requests
- * of a search could reach silent members.
+ * Every relay replies with its name, and the publisher takes the first reply. The search uses no queue group,
+ * because all of its requests could then reach silent members.
  */
 export const FIND_RELAY = new PeerEndpoint({
   subject: 's3.relay.find',

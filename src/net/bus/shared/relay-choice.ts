@@ -43,7 +43,7 @@ export class RelayChoice {
 
   async #find(): Promise<void> {
     try {
-      // The relays of earlier releases answer in a queue group.
+      // The request is repeated, because the relays of earlier releases answer in a queue group.
       this.#relay = await FIND_RELAY.askQueue(this.#connection, this.#clock, '');
       this.#foundNoneMs = undefined;
     } catch (error) {

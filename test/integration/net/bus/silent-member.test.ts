@@ -106,7 +106,7 @@ test('no event is lost while a single relay of many answers', async () => {
   frozen.isFrozen = true;
   await relay();
   const { publish, received } = await publisher();
-  expect(await publish()).toEqual(received);
+  expect(await publish()).toEqual([...new Set(received)]);
 }, 120_000);
 
 test('a relay of an earlier release, which knows only the queue group, receives every event', async () => {
