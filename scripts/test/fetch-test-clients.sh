@@ -60,7 +60,8 @@ fetch_promtool() {
 }
 fetch_promtool
 
-# Servers that Debian does not have: one guards keys in a test, the others take copies of buckets.
+# Programs that Debian does not have: Vault guards keys, MinIO and Garage take copies of buckets, and Helm
+# renders the chart.
 fetch_from_conda() { # PROGRAM PACKAGE
   type -P "$1" >/dev/null && return
   [ "$(id -u)" -eq 0 ] && type -P micromamba >/dev/null || return
@@ -70,6 +71,7 @@ fetch_from_conda() { # PROGRAM PACKAGE
 fetch_from_conda vault vault
 fetch_from_conda minio minio-server
 fetch_from_conda garage garage
+fetch_from_conda helm kubernetes-helm
 
 # MinIO's client. It stays in .cache, because the `mc` of a system may be Midnight Commander.
 fetch_mc() {

@@ -209,6 +209,15 @@ scenario('the Helm chart (needs `make test-kubernetes`)', () => {
     await expect(helm('install', 'single', CHART, ...setting())).rejects.toThrow(/would not open the data/);
   });
 
+  step(
+    'a copy of the generated keys has all of them, and no label by which a tool would prune it',
+    async () => {
+      await shell(commands('Take over generated keys', 1)[0]!);
+      expect(await keys('my-keys')).toEqual(await keys());
+      expect((await get<{ metadata: object }>('secret', 'my-keys')).metadata).not.toHaveProperty('labels');
+    },
+  );
+
   step("a pod uses the operator's own keys and certificate", async () => {
     const install = commands('Use your own Secret', 1)[0]!.replaceAll(' storage', ' own').trimEnd();
     await shell(`${install} --set replicas=1,tls.existingSecret=my-tls`);

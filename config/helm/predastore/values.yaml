@@ -29,6 +29,7 @@ settings: {}
 keys:
   # A Secret of yours with `encryption-key` (32 raw bytes), `access-key-id` and `secret-access-key`.
   # Without it the chart generates one, and keeps it across upgrades and after an uninstall.
+  # Required with `helm template` and Argo CD, where the chart cannot see whether a key exists.
   existingSecret: ''
   # A Secret of yours with `access-key-id` and `secret-access-key`, which replace those above.
   adminSecret: ''

@@ -1,0 +1,57 @@
+// What the Helm chart renders and refuses. test/kubernetes runs the result.
+
+import { describe, expect, test } from '@jest/globals';
+import { hasHelm, renderChart } from '../../support/kubernetes/render-chart.ts';
+
+(hasHelm ? describe : describe.skip)('the Helm chart (needs helm)', () => {
+  test.each([
+    ['replicas=2', /Two pods tolerate no failure/],
+    ['tls.enabled=false', /Pods join through TLS/],
+    ['erasureCode=4+2', /needs 6 pods/],
+    ['replicaCount=3', /replicaCount/],
+    ['persistence.size=100GB', /persistence.size/],
+    ['persistence.disks[0].name=big', /size/],
+    [
+      'persistence.disks[0].name=a,persistence.disks[0].size=1Ti,persistence.disks[1].name=a,persistence.disks[1].size=1Ti',
+      /its own name/,
+    ],
+    ['publicEndpoint=s3.example.org', /publicEndpoint/],
+    ['ingress.enabled=true', /ingress.host is missing/],
+    ['ingress.host=https://s3.example.org', /ingress.host/],
+    ['settings.s3.port=9000', /Set service.port instead/],
+    ['clusterDomain=cluster.local #', /clusterDomain/],
+    ['keys.existingSecret=my keys', /keys.existingSecret/],
+    ['metrics.tokenSecret=token,settings.s3.metrics_token_file=/run/other', /Remove one of them/],
+    ['settings.website.port=4222', /website.port/],
+    ['networkPolicy.clients[0].namespace=apps', /namespace/],
+    ['metrics.serviceMonitor.enabled=true,tls.existingSecret=mine', /serviceMonitor.tlsConfig/],
+  ])('it refuses %s', async (value, message) => {
+    await expect(renderChart('statefulset.yaml', `keys.existingSecret=mine,${value}`)).rejects.toThrow(
+      message,
+    );
+  });
+
+  describe('the encryption key', () => {
+    test('is not generated without a cluster to look at', async () => {
+      await expect(renderChart('statefulset.yaml', '')).rejects.toThrow(/set keys\.existingSecret/i);
+    });
+
+    test('is not needed without a cluster if the operator has a Secret', async () => {
+      expect(await renderChart('statefulset.yaml', 'keys.existingSecret=mine')).toMatch(/secretName: "?mine/);
+    });
+
+    test('is generated if the cluster has neither a key nor a volume', async () => {
+      expect(await renderChart('secret.yaml', '', {})).toMatch(/encryption-key: "[\w+/]{43}="/);
+    });
+
+    test('is kept if the cluster has one', async () => {
+      const secrets = { 'predastore-keys': { data: { 'encryption-key': 'c3RvcmVk' } } };
+      expect(await renderChart('secret.yaml', '', { secrets })).toContain('encryption-key: c3RvcmVk');
+    });
+
+    test.each(['data-predastore-0', 'disk-big-predastore-2'])('is not generated beside %s', async (claim) => {
+      const cluster = { persistentvolumeclaims: { [claim]: {} } };
+      await expect(renderChart('secret.yaml', '', cluster)).rejects.toThrow(/would not open the data/);
+    });
+  });
+});
