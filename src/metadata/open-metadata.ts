@@ -30,7 +30,8 @@ import { ViewFeed } from './log/view-feed.ts';
 import { isWorthReopening, openStreams, replicasOf, type StreamsOptions } from './open-streams.ts';
 import { DeletionQuorum } from './quorum/deletion-quorum.ts';
 import { ViewComparison } from './quorum/view-comparison.ts';
-import { replacementFrom, type ReplacementSources } from './recovery/unreadable-view.ts';
+import { TemporaryView } from './recovery/temporary-view.ts';
+import { openWhenReadable, replacementFrom, type ReplacementSources } from './recovery/unreadable-view.ts';
 import { hasReached, type ViewTransport } from './recovery/view-transfer.ts';
 import { MetadataCapacity } from './log/metadata-capacity.ts';
 import { readCapacity, type ServerStorage } from './space/capacity-readings.ts';
@@ -40,7 +41,6 @@ import { StreamMetadata, type Durability, type PlaneParts } from './stream-metad
 import { METADATA_STREAM, REPAIR_STREAM, repairSubject } from './subjects.ts';
 import type { ViewDirectoryOptions } from './view/view-directory.ts';
 import { ViewMaintenance, type ViewMaintenanceParts } from './view/view-maintenance.ts';
-import { View } from './view/view.ts';
 import type { RecordKind } from './records/record-kind.ts';
 
 export interface MetadataOptions
@@ -92,17 +92,37 @@ export interface MetadataOptions
  * opens normally.
  */
 export async function openMetadata(options: MetadataOptions): Promise<StreamMetadata> {
-  const { connection, logger, metrics } = options;
+  const { connection, logger } = options;
   judgeServer(connection, logger);
   reportDurability(options);
   const admin = await StreamAdmin.open(connection, options.clock);
-  const view = await View.open({ ...options, findReplacement: (place) => replacementFrom(options, place) });
+  const view = await openWhenReadable(
+    { ...options, findReplacement: (place) => replacementFrom(options, place) },
+    { connection, onWaiting: options.rollback?.onWaiting },
+  );
+  const temporary = view.openingFailure && new TemporaryView(view, view.openingFailure, options);
+  try {
+    return await openPlane(options, { admin, view, temporary });
+  } finally {
+    await temporary?.stopWatching();
+  }
+}
+
+interface OpenedParts extends Pick<PlaneParts, 'admin' | 'view'> {
+  readonly temporary: TemporaryView | undefined;
+}
+
+async function openPlane(
+  options: MetadataOptions,
+  { admin, view, temporary }: OpenedParts,
+): Promise<StreamMetadata> {
+  const { logger, metrics } = options;
   for (const kind of options.recordKinds ?? []) view.decoded.of(kind);
   const maintenance = new ViewMaintenance({ ...options, view });
   try {
     requireKnownVersion(view.decoded.version?.record.version, `the metadata in ${options.directory}`);
     await maintenance.checkAtStart();
-    await openStreams(options, admin, view);
+    await openStreams(temporary?.adapt(options) ?? options, admin, view);
   } catch (error) {
     await view.close();
     throw error;
@@ -141,7 +161,7 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
       keep: options.streamMessages ?? STREAM_MESSAGES_DEFAULT,
     }),
   });
-  if (!trust.fenced) await plane.completed();
+  if (!trust.fenced) await (temporary?.fillAndInstall({ plane, feed, trust }) ?? plane.completed());
   if (!trust.fenced) await openVersion(plane);
   return plane;
 }

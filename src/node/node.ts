@@ -46,6 +46,7 @@ import { AdminPort } from '../features/spinifex/admin-port/admin-port.ts';
 import { NodeStatusPort } from '../features/spinifex/node-status/node-status-port.ts';
 import { discardStream, StreamDiscarded } from '../cluster/node-recovery/discard-stream.ts';
 import { awaitedMembers, requirePreparedRecovery } from '../cluster/node-recovery/recovery-request.ts';
+import { ViewReadableAgain } from '../metadata/recovery/view-readable-again.ts';
 import type { NodeComponents } from './node-components.ts';
 import { testFileSystem } from '../storage/disks/file-system-test.ts';
 
@@ -84,6 +85,10 @@ export async function startNode(
   } catch (error) {
     if (error instanceof SettingsOutdated) {
       runtime.logger.info('starting again with the current settings', { reason: error.message });
+      return startNode(settings, endpoint, runtime);
+    }
+    if (error instanceof ViewReadableAgain) {
+      runtime.logger.warn('starting again with the metadata view of this node', { reason: error.message });
       return startNode(settings, endpoint, runtime);
     }
     if (!(error instanceof StreamDiscarded)) throw error;

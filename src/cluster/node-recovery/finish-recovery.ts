@@ -17,7 +17,7 @@ import { isCopy, startAloneMarker } from '../../storage/data-directory/rollback-
 import { mayHoldShards, storedDisks } from '../../storage/disks/stored-disks.ts';
 import { viewOriginOf } from '../../metadata/recovery/stream-succession.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT } from '../../metadata/subjects.ts';
-import { View } from '../../metadata/view/view.ts';
+import { openWhenReadable } from '../../metadata/recovery/unreadable-view.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
@@ -224,11 +224,7 @@ class Recovery {
   async #readOffer(): Promise<Offer> {
     const { directory } = this.#plan;
     const { isDamaged, isRebuild, completesUploads, backup, described, foreignUntilMs } = this.#request;
-    const view = await View.open({
-      ...this.#runtime,
-      logger: this.#runtime.logger,
-      directory: directory.view,
-    });
+    const view = await openWhenReadable({ ...this.#runtime, directory: directory.view }, this.#plan);
     try {
       return {
         ...viewOriginOf(view),

@@ -61,6 +61,10 @@ function chooseLocally(
   mirror: FoundMirror | undefined,
 ): ReviewedView {
   const isUsable = view !== undefined && view.unusable === undefined;
+  if (view?.isUnreadable === true)
+    review.losses.push(
+      'the changes that only the unreadable view has. If the error of the disk may pass, start the node instead: it tries the view again by itself',
+    );
   if (
     mirror !== undefined &&
     (!isUsable || (!mirror.isHeld && isBetter(mirror, view, review.runtime.clock.nowMs())))
@@ -94,6 +98,8 @@ async function ownView({ directory, options, checks, found }: Review): Promise<F
   found.push(
     `a view${applied === 0 ? '' : ` up to change ${applied} of the stream of ${stream}`} (${flaws.join('; ') || 'intact'})`,
   );
+  if (view.setAsideAs !== undefined)
+    found.push(`that view was moved aside as ${view.setAsideAs}, and the next start takes it back`);
   return view;
 }
 

@@ -27,6 +27,10 @@ export interface FoundView {
   readonly continues?: string | undefined;
   readonly damage?: string | undefined;
   readonly unusable?: string | undefined;
+  /** The disk has reported an error, which may pass. */
+  readonly isUnreadable?: true | undefined;
+  /** The file of a view that was moved aside and never replaced. The next start takes it back. */
+  readonly setAsideAs?: string | undefined;
 }
 
 /** A corrupt LMDB file can end the process that reads it, so the caller runs these checks in another one. */

@@ -1,13 +1,12 @@
-// Manages the files in the directory of a view: opens the current one, converts an old one, and moves damaged
-// ones aside.
+// Manages the files in the directory of a view: opens the current one, converts an old one, and replaces one
+// that cannot be opened.
 //
-// A view may be the only copy of its records. A file is therefore removed only after a verified or newer view
-// has taken its place, and every step can be interrupted.
+// A view may be the only copy of its records, and the error that keeps it from opening may pass. A file
+// therefore keeps its name until a verified or newer view takes its place, and every step can be interrupted.
 
 import { link, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { makeDirectory } from '../../base/platform/atomic-file.ts';
-import { pathExists } from '../../base/platform/if-exists.ts';
 import type { TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
 import { messageOf, wrapError } from '../../base/core/errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -16,6 +15,8 @@ import { ALWAYS_READ_BYTES } from '../../base/platform/mapped-file.ts';
 import { spaceAccountsOf, type SpaceAccount } from '../../base/platform/space-account.ts';
 import { convertView, legacyStateOf } from './legacy-view.ts';
 import { canBeOpened, UnreadableViewError, VIEW_FILE, VIEW_VERSION } from './view-file.ts';
+import { tryToOpen, type Opening, type OpeningFailure } from './view-opening.ts';
+import { isSetAside, returnableView, setAsideName } from './set-aside-views.ts';
 import { isViewCorruption, ViewCorruptionError } from '../rows/view-rows.ts';
 import { BLANK_STATE, type ViewState } from '../rows/view-state.ts';
 import { ViewStore } from '../rows/view-store.ts';
@@ -35,7 +36,7 @@ const TEMPORARY = /^(?:metadata|records)\.fetch(?:ed|ing)-[0-9]+\.lmdb(?:-lock)?
 const RESTORED_DIRECTORY = 'restored';
 const REPLACED_FILE = 'replaced.lmdb';
 
-/** `empty`: the stream or another node will fill an empty view. `none`: nothing else has the records. */
+/** `empty`: the stream or another node may fill a temporary view. `none`: nothing else has the records. */
 export type Replacement = 'written' | 'empty' | 'none';
 
 export interface ViewDirectoryOptions extends Pick<Runtime, 'clock' | 'logger' | 'spaceAccounts'> {
@@ -44,6 +45,15 @@ export interface ViewDirectoryOptions extends Pick<Runtime, 'clock' | 'logger' |
   readonly followsCleanStop?: boolean;
   /** Called for a view with a bad sector, with a new directory for its replacement. Default: `none`. */
   readonly findReplacement?: (place: ViewDirectoryOptions) => Promise<Replacement>;
+  /** A view that was set aside is then opened under its present name. Default false. */
+  readonly isInspection?: boolean;
+}
+
+export interface OpenedView {
+  readonly store: ViewStore;
+  readonly path: string;
+  /** Present if the store is a temporary one, which `installReplacement` may put in the place of the view. */
+  readonly failure?: OpeningFailure;
 }
 
 /** The account of the file system that holds the view. */
@@ -65,10 +75,11 @@ export async function removeView(path: string): Promise<void> {
 }
 
 /**
- * Opens the view of a directory, or creates an empty one if there is no usable view. Rejects with
- * UnreadableViewError if the disk cannot read the view and nothing can replace it.
+ * Opens the view of a directory, or creates an empty one if there is none. If the file cannot be opened, it
+ * stays, and the result is an empty temporary view. Rejects with UnreadableViewError if the disk cannot read
+ * the view and nothing can replace it.
  */
-export async function openViewStore(place: ViewDirectoryOptions): Promise<ViewStore> {
+export async function openViewStore(place: ViewDirectoryOptions): Promise<OpenedView> {
   const { directory, logger } = place;
   await makeDirectory(directory);
   const names = await readdir(directory);
@@ -80,11 +91,55 @@ export async function openViewStore(place: ViewDirectoryOptions): Promise<ViewSt
       { path: join(directory, name) },
     );
   }
-  for (const name of EARLIER_FILES) if (names.includes(name)) await takeEarlier(place, name);
-  const store = await openCurrent(place);
-  if (store !== undefined) return store;
-  await install(place, async (path) => (await ViewStore.create(path, BLANK_STATE)).close());
-  return ViewStore.open(join(directory, VIEW_FILE));
+  const current = await convertAndOpen(place, names);
+  const isEmpty = current instanceof ViewStore ? current.state.position.applied === 0 : current === undefined;
+  if (!isEmpty || !names.some(isSetAside)) return orReplacement(place, join(directory, VIEW_FILE), current);
+  if (!(current instanceof ViewStore)) return openInsteadOfEmpty(place, '');
+  await current.close();
+  return openInsteadOfEmpty(place, current.state.stream);
+}
+
+/** Prefers a view that was moved aside to the empty one, which follows `stream` or none. */
+async function openInsteadOfEmpty(place: ViewDirectoryOptions, stream: string): Promise<OpenedView> {
+  const path = join(place.directory, VIEW_FILE);
+  const aside = await returnableView(place.directory, stream);
+  if (aside !== undefined) {
+    if (place.isInspection === true) return orReplacement(place, aside, await tryToOpen(aside));
+    await moveInto(place, aside, path);
+    place.logger.warn('Took back a metadata view that was moved aside and never replaced', { aside });
+  }
+  return orReplacement(place, path, await openCurrent(place));
+}
+
+async function orReplacement(
+  place: ViewDirectoryOptions,
+  path: string,
+  opening: Opening,
+): Promise<OpenedView> {
+  if (opening instanceof ViewStore) return { store: opening, path };
+  if (opening === undefined) {
+    await install(place, async (made) => (await ViewStore.create(made, BLANK_STATE)).close());
+    return { store: await ViewStore.open(path), path };
+  }
+  if (opening.isReadError && (await replaceUnreadable(place, opening.problem)))
+    return { store: await ViewStore.open(path), path };
+  const temporary = temporaryPath(place);
+  return { store: await ViewStore.create(temporary, BLANK_STATE), path: temporary, failure: opening };
+}
+
+/**
+ * Gives the verified view at `path` the name of the one that could not be opened, which is kept under another
+ * name. The caller syncs the directory.
+ */
+export async function installReplacement(
+  place: ViewDirectoryOptions,
+  path: string,
+  problem: string,
+): Promise<string> {
+  const target = join(place.directory, VIEW_FILE);
+  await setAside(place, VIEW_FILE, problem, link);
+  await rename(path, target);
+  return target;
 }
 
 /** Converts a fetched view of an earlier format in place. */
@@ -105,53 +160,52 @@ export async function keepReplaced({ directory, logger }: ViewDirectoryOptions):
   logger.warn('Kept the metadata view that is being replaced', { path });
 }
 
-/** Undefined if there is no file, or if it was damaged and has been moved aside without a replacement. */
-async function openCurrent(place: ViewDirectoryOptions): Promise<ViewStore | undefined> {
-  const path = join(place.directory, VIEW_FILE);
-  if (!pathExists(path)) return undefined;
-  try {
-    const bytesMax = place.followsCleanStop === true ? ALWAYS_READ_BYTES : Infinity;
-    if (!(await canBeOpened(path, bytesMax))) throw new ViewCorruptionError('The file');
-    return await ViewStore.open(path);
-  } catch (error) {
-    if (error instanceof UnreadableViewError) return replaceUnreadable(place, error);
-    // A full disk or a lack of file descriptors says nothing against the file.
-    if (!isViewCorruption(error)) throw error;
-    await setAside(place, VIEW_FILE, messageOf(error));
-    return undefined;
-  }
+function openCurrent(place: ViewDirectoryOptions): Promise<Opening> {
+  const bytesMax = place.followsCleanStop === true ? ALWAYS_READ_BYTES : Infinity;
+  return tryToOpen(join(place.directory, VIEW_FILE), bytesMax);
 }
 
-/** The view stays until its replacement is complete, so the start after a crash tries again. */
-async function replaceUnreadable(
-  place: ViewDirectoryOptions,
-  error: UnreadableViewError,
-): Promise<ViewStore | undefined> {
-  const { clock, logger, spaceAccounts } = place;
-  const [directory, path] = [join(place.directory, RESTORED_DIRECTORY), join(place.directory, VIEW_FILE)];
+/**
+ * False if a temporary view has to be filled first. The view stays until its replacement is complete, so the
+ * start after a crash tries again.
+ */
+async function replaceUnreadable(place: ViewDirectoryOptions, problem: string): Promise<boolean> {
+  const { clock, logger, spaceAccounts, findReplacement } = place;
+  if (findReplacement === undefined) throw new UnreadableViewError(problem);
+  const directory = join(place.directory, RESTORED_DIRECTORY);
   await rm(directory, { recursive: true, force: true });
   try {
-    const replacement =
-      (await place.findReplacement?.({ directory, clock, logger, spaceAccounts })) ?? 'none';
-    if (replacement === 'none') throw error;
-    await setAside(place, VIEW_FILE, error.problem, replacement === 'written' ? link : rename);
-    if (replacement === 'empty') return undefined;
-    await moveInto(place, join(directory, VIEW_FILE), path);
+    const replacement = await findReplacement({ directory, clock, logger, spaceAccounts });
+    if (replacement === 'none') throw new UnreadableViewError(problem);
+    if (replacement === 'empty') return false;
+    await installReplacement(place, join(directory, VIEW_FILE), problem);
+    await systemFiles.syncDirectory(place.directory);
+    return true;
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
-  return ViewStore.open(path);
+}
+
+/** Converts the views of earlier versions, unless the current one cannot be read and may be further along. */
+async function convertAndOpen(place: ViewDirectoryOptions, names: readonly string[]): Promise<Opening> {
+  let current = await openCurrent(place);
+  for (const name of EARLIER_FILES.filter((earlier) => names.includes(earlier))) {
+    if (current instanceof ViewStore) await current.close();
+    else if (current?.isReadError === true) break;
+    await takeEarlier(place, name, current);
+    current = await openCurrent(place);
+  }
+  return current;
 }
 
 /**
  * Converts the view of an earlier version, unless the current view is at least as far along in the same
  * stream.
  */
-async function takeEarlier(place: ViewDirectoryOptions, name: string): Promise<void> {
+async function takeEarlier(place: ViewDirectoryOptions, name: string, opening: Opening): Promise<void> {
   const { directory, logger } = place;
   const path = join(directory, name);
-  const current = await openCurrent(place);
-  await current?.close();
+  const [current, failure] = opening instanceof ViewStore ? [opening, undefined] : [undefined, opening];
   let isOtherStream: boolean;
   try {
     const { state, convert } = await openEarlier(place, name);
@@ -161,6 +215,7 @@ async function takeEarlier(place: ViewDirectoryOptions, name: string): Promise<v
         'Converting the metadata view of an earlier version. That version cannot read the result (docs/guide/upgrade.md).',
         { path },
       );
+      if (failure !== undefined) await setAside(place, VIEW_FILE, failure.problem, link);
       await convert();
     }
   } catch (error) {
@@ -229,7 +284,7 @@ async function setAside(
   reason: string,
   move: typeof rename = rename,
 ): Promise<void> {
-  const aside = join(directory, `damaged-${Math.floor(clock.nowMs())}-${name}`);
+  const aside = join(directory, setAsideName(name, clock.nowMs()));
   await rm(join(directory, `${name}-lock`), { force: true });
   await move(join(directory, name), aside);
   logger.error('Moved a metadata view aside that cannot be used. Keep it until the node is ready again.', {

@@ -36,14 +36,15 @@ const PAGE_SIZE_AT = MAGIC_AT + 24;
 const LAST_PAGE_AT = MAGIC_AT + 24 + 96;
 const TRANSACTION_AT = LAST_PAGE_AT + 8;
 
+export const UNREADABLE_REMEDY =
+  'Check the disk. If the error persists, stop the node and run `predastore recover`';
+
 /** The view has a bad sector, or its disk has a fault that may pass. That is no evidence of corruption. */
 export class UnreadableViewError extends PredastoreError {
   readonly problem: string;
 
-  constructor(path: string, cause: unknown) {
-    const problem = `the disk cannot read ${path} (${messageOf(cause)})`;
-    const remedy = 'Check the disk. If the error persists, stop the node and run `predastore recover`';
-    super('metadata-unavailable', `${problem}. ${remedy}.`, cause);
+  constructor(problem: string, cause?: unknown) {
+    super('metadata-unavailable', `${problem}. ${UNREADABLE_REMEDY}.`, cause);
     this.problem = problem;
   }
 }
@@ -82,7 +83,7 @@ async function requireReadable(file: OpenFile, path: string, bytes: number): Pro
     await readMappedFile(file, bytes, { isBackwards: true });
   } catch (error) {
     if (!isDeviceError(error)) throw error;
-    throw new UnreadableViewError(path, error);
+    throw new UnreadableViewError(`the disk cannot read ${path} (${messageOf(error)})`, error);
   }
 }
 

@@ -10,7 +10,7 @@
 //      that meet it.
 
 import { renameSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename } from 'node:path';
 import type { Transaction } from 'lmdb';
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import type { TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
@@ -42,13 +42,16 @@ import { digestOf, ViewDigests } from './view-digests.ts';
 import {
   spaceOf,
   convertFetched,
+  installReplacement,
   keepReplaced,
   openViewStore,
   removeView,
   temporaryPath,
+  type OpenedView,
   type ViewDirectoryOptions,
 } from './view-directory.ts';
 import { releaseViewReserve, VIEW_FILE } from './view-file.ts';
+import type { OpeningFailure } from './view-opening.ts';
 import { rebuildView } from './view-rebuild.ts';
 import { CorruptRowError, decodedRow, isViewCorruption } from '../rows/view-rows.ts';
 import { BLANK_STATE, readState, VIEW_FORMAT, type ViewState } from '../rows/view-state.ts';
@@ -85,6 +88,8 @@ export class View {
   readonly #place: ViewDirectoryOptions;
   readonly #digests = new ViewDigests();
   #store: ViewStore;
+  #path: string;
+  #failure: OpeningFailure | undefined;
   readonly changes = new RecordChanges();
   readonly blobs: ViewBlobs;
   readonly reclaim: ReclaimQueue;
@@ -107,9 +112,11 @@ export class View {
   /** Called synchronously after `stream`, `fence` or `unusable` may have changed. */
   onTrustChange: (() => void) | undefined;
 
-  private constructor(store: ViewStore, place: ViewDirectoryOptions) {
+  private constructor({ store, path, failure }: OpenedView, place: ViewDirectoryOptions) {
     const { logger } = place;
     this.#store = store;
+    this.#path = path;
+    this.#failure = failure;
     this.#place = place;
     this.blobs = new ViewBlobs(this, logger);
     this.reclaim = new ReclaimQueue(this, logger);
@@ -132,7 +139,7 @@ export class View {
     }
   }
 
-  /** A corrupt file is moved aside for an empty view. See `openViewStore` for a bad sector. */
+  /** See `openViewStore` for a file that cannot be opened. */
   static async open(options: ViewDirectoryOptions): Promise<View> {
     const { directory, clock, logger, spaceAccounts } = options;
     const place = { directory, clock, logger, spaceAccounts };
@@ -438,7 +445,25 @@ export class View {
 
   /** The path of the view's file. */
   get path(): string {
-    return join(this.#place.directory, VIEW_FILE);
+    return this.#path;
+  }
+
+  /** Defined while this is a temporary view, which the next start discards to try the node's file again. */
+  get openingFailure(): OpeningFailure | undefined {
+    return this.#failure;
+  }
+
+  /** Makes a temporary view that of the node. The caller has verified it, and that it has every record. */
+  async install(): Promise<void> {
+    const failure = this.#failure;
+    if (failure === undefined) return;
+    const temporary = this.#path;
+    await this.#store.exclusively(async () => {
+      this.#path = await installReplacement(this.#place, temporary, failure.problem);
+    });
+    await systemFiles.syncDirectory(this.#place.directory);
+    this.#failure = undefined;
+    await removeView(temporary);
   }
 
   /** A temporary path for a new view that `replaceWith` will install. */
@@ -452,7 +477,7 @@ export class View {
    */
   async openFetched(path: string, signal: AbortSignal): Promise<View> {
     await convertFetched(this.#place, path);
-    const other = new View(await ViewStore.open(path), this.#place);
+    const other = new View({ store: await ViewStore.open(path), path }, this.#place);
     try {
       if (other.stream !== this.stream || other.fence !== '')
         throw new PredastoreError(
@@ -481,7 +506,8 @@ export class View {
     const old = this.#store;
     const staysFenced = (): boolean => old.state.fence !== '' && store.state.stream !== '';
     try {
-      if (keepsOld && old.state.position.applied > 0) await keepReplaced(this.#place);
+      if (keepsOld && old.state.position.applied > 0 && this.#failure === undefined)
+        await keepReplaced(this.#place);
       // `image` and `reserve` take the file at `this.path` for that of the store, so both change in one step.
       await old.exclusively(() => {
         renameSync(path, this.path);
@@ -547,11 +573,11 @@ export class View {
   }
 
   /**
-   * False while a power loss could bring back the file that was just replaced. No node may rely on the
-   * position then.
+   * False while a power loss could bring back the file that was just replaced, and for a temporary view. No
+   * node may rely on the position then.
    */
   get isDurable(): boolean {
-    return this.#isDurable;
+    return this.#isDurable && this.#failure === undefined;
   }
 
   /** Binds the view to a stream that continues at its position. The rows stay, and a fence is lifted. */
@@ -612,7 +638,8 @@ export class View {
     return saving;
   }
 
-  close(): Promise<void> {
-    return this.#store.close();
+  async close(): Promise<void> {
+    await this.#store.close();
+    if (this.#failure !== undefined && basename(this.#path) !== VIEW_FILE) await removeView(this.#path);
   }
 }

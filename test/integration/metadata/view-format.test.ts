@@ -193,7 +193,9 @@ test('a view that cannot be read is kept beside the one that is rebuilt', async 
     import { View } from './dist/src/metadata/view/view.js';
     import { systemClock as clock } from './dist/src/base/platform/clock.js';
     import { silentLogger as logger } from './dist/src/base/platform/log.js';
-    await (await View.open({ directory: process.argv[1], clock, logger })).close();`;
+    const view = await View.open({ directory: process.argv[1], clock, logger });
+    await view.install();
+    await view.close();`;
   execFileSync(process.execPath, ['--input-type=module', '--eval', script, directory], { stdio: 'pipe' });
   await openWith({});
   expect(view.position.applied).toBe(0);

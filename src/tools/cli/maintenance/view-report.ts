@@ -1,12 +1,13 @@
 // Reports what the view of a stopped node can restore of a lost metadata stream.
 
+import { basename } from 'node:path';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { predecessorOf } from '../../../metadata/recovery/stream-lineage.ts';
 import { whileClaimed, type DataDirectory } from '../../../storage/data-directory/data-directory.ts';
 import { markIn } from '../../../metadata/rows/retained-rows.ts';
 import { parseSubject, SNAPSHOT_COUNTER_SUBJECT, snapshotNumberOf } from '../../../metadata/subjects.ts';
 import type { ViewRecord } from '../../../metadata/rows/stored-row.ts';
-import { UnreadableViewError } from '../../../metadata/view/view-file.ts';
+import { UnreadableViewError, VIEW_FILE } from '../../../metadata/view/view-file.ts';
 import { View } from '../../../metadata/view/view.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { createLogger } from '../../../base/platform/json-logger.ts';
@@ -29,6 +30,10 @@ export interface ViewReport {
   readonly damage?: string;
   /** Why nothing can be restored from the view; absent if it can be used. */
   readonly unusable?: string;
+  /** The disk has reported an error, which may pass. */
+  readonly isUnreadable?: true;
+  /** The file of a view that was moved aside and never replaced. The next start takes it back. */
+  readonly setAsideAs?: string;
 }
 
 /** Reads and verifies the whole view. Refuses a node that runs. */
@@ -39,12 +44,14 @@ export function reportView(directory: DataDirectory, node: NodeId): Promise<View
 export async function inspectView(directory: string, node: NodeId): Promise<ViewReport> {
   let view: View;
   try {
-    view = await View.open({ directory, clock: systemClock, logger: createLogger('warn', { node }) });
+    const logger = createLogger('warn', { node });
+    view = await View.open({ directory, clock: systemClock, logger, isInspection: true });
   } catch (error) {
     if (!(error instanceof UnreadableViewError)) throw error;
-    return { stream: '', applied: 0, fence: '', records: {}, damage: error.problem, unusable: error.problem };
+    return { ...unusableBecause(error.problem), isUnreadable: true };
   }
   try {
+    if (view.openingFailure !== undefined) return unusableBecause(view.openingFailure.problem);
     await view.check(new AbortController().signal);
     const { stream, fence, damage, position } = view;
     const isEmpty = stream === '' || position.applied === 0;
@@ -55,6 +62,7 @@ export async function inspectView(directory: string, node: NodeId): Promise<View
       appliedMs: view.appliedMs,
       fence,
       ...predecessorOf(view),
+      ...(basename(view.path) !== VIEW_FILE && { setAsideAs: view.path }),
       records: damage === undefined ? countRecords(view) : {},
       ...(damage !== undefined && { damage }),
       ...(unusable !== undefined && { unusable }),
@@ -62,6 +70,10 @@ export async function inspectView(directory: string, node: NodeId): Promise<View
   } finally {
     await view.close();
   }
+}
+
+function unusableBecause(problem: string): ViewReport {
+  return { stream: '', applied: 0, fence: '', records: {}, damage: problem, unusable: problem };
 }
 
 function countRecords(view: View): Record<string, number> {

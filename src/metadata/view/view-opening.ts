@@ -1,0 +1,30 @@
+// Opens one file of a view, and tells the failures that count against the file from all others.
+
+import { messageOf } from '../../base/core/errors.ts';
+import { pathExists } from '../../base/platform/if-exists.ts';
+import { isViewCorruption, ViewCorruptionError } from '../rows/view-rows.ts';
+import { ViewStore } from '../rows/view-store.ts';
+import { canBeOpened, UnreadableViewError } from './view-file.ts';
+
+/** Why the file of a view cannot be opened. */
+export interface OpeningFailure {
+  readonly problem: string;
+  /** The disk has reported an error. Otherwise the bytes that it returned are corrupt. */
+  readonly isReadError: boolean;
+}
+
+/** The open view, why it cannot be opened, or undefined if there is no file. */
+export type Opening = ViewStore | OpeningFailure | undefined;
+
+export async function tryToOpen(path: string, readBytesMax = Infinity): Promise<Opening> {
+  if (!pathExists(path)) return undefined;
+  try {
+    if (!(await canBeOpened(path, readBytesMax))) throw new ViewCorruptionError('The file');
+    return await ViewStore.open(path);
+  } catch (error) {
+    if (error instanceof UnreadableViewError) return { problem: error.problem, isReadError: true };
+    // A full disk or a lack of file descriptors says nothing against the file.
+    if (!isViewCorruption(error)) throw error;
+    return { problem: `${path} cannot be opened (${messageOf(error)})`, isReadError: false };
+  }
+}
