@@ -105,6 +105,11 @@ export interface SourceRefusal {
   readonly refusal: Exclude<ReadRefusal, { readonly kind: 'not-modified' | 'no-such-part' }>;
 }
 
+/** The request rewrites a key from its own content, and another request has changed that key meanwhile. */
+interface SourceChanged {
+  readonly kind: 'source-changed';
+}
+
 export type UploadPartCopyOutcome =
   | Exclude<UploadPartOutcome, ChecksumDiffers | DigestMissing>
   | SourceRefusal
@@ -146,6 +151,7 @@ export type CompleteUploadOutcome =
   | {
       readonly kind: 'no-such-upload' | 'no-such-bucket' | 'no-such-key' | 'precondition-failed' | 'conflict';
     }
+  | SourceChanged
   /** A listed part was not uploaded, or its ETag or checksum differs. */
   | { readonly kind: 'invalid-part'; readonly number: number }
   /** The list omits the checksum of a part, or uses a different algorithm than the upload. */
@@ -212,6 +218,7 @@ export type CopyOutcome =
     }
   | SourceRefusal
   | { readonly kind: 'no-such-bucket' | 'no-such-key' | 'precondition-failed' | 'conflict' }
+  | SourceChanged
   /** The request copies an object onto itself without changing anything. */
   | { readonly kind: 'pointless' };
 

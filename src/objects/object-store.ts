@@ -84,6 +84,8 @@ export interface PutRequest extends ObjectLocator, Requested {
   readonly customerKey?: CustomerKey;
   /** The body is that of these blobs, which the write releases. It fails rather than protect it less. */
   readonly rewrites?: ObjectRecord['blobs'];
+  /** The outcome is `conflict` unless the current object has this fingerprint (commit/rewrite-source.ts). */
+  readonly onlyOver?: string | undefined;
   /** Changes the record before its commit. The record in the shards keeps the digests of their bytes. */
   readonly amend?: (record: ObjectRecord) => ObjectRecord;
   /** A version from another store, which keeps its version id and time. */

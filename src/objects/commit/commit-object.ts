@@ -50,7 +50,7 @@ export interface CommitBasis {
 }
 
 export type CommitDecision =
-  CommitBasis | { readonly kind: 'refused'; readonly verdict: Exclude<WriteVerdict, 'proceed'> };
+  CommitBasis | { readonly kind: 'refused'; readonly verdict: Exclude<WriteVerdict, 'proceed'> | 'conflict' };
 
 export type CommitResult =
   /** The record as committed, including its version id in a versioned bucket. */

@@ -3,8 +3,8 @@
 // layout, the re-encoder then gives it blobs of its own.
 //
 // The commit has the condition that the source is unchanged, so its blobs cannot have been reclaimed or
-// moved. An object copied onto itself is committed by compare-and-set on what was read, so that a PUT in
-// between is not undone.
+// moved. A copy onto itself commits only over the object that it read (commit/rewrite-source.ts), whether or
+// not it moves data. If another request has changed the object, the copy starts again.
 
 import { createDigest } from '../../base/platform/digests.ts';
 import { journalMissing, missingShardsOf } from '../write/after-write.ts';
@@ -12,6 +12,7 @@ import { commitOnce, decideCommit, evaluateCommit, type CommitDecision } from '.
 import { addressOf, type FoundRecord } from '../read/find-record.ts';
 import { versioningOf } from '../commit/next-version.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
+import { isOntoItself, requiredFingerprint } from '../commit/rewrite-source.ts';
 import { findSource, openSource, waitForLeases } from '../read/read-source.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
@@ -24,6 +25,9 @@ import { putObject } from '../write/put-object.ts';
 import type { PutRequest } from '../object-store.ts';
 import { CrcCombination, isCrcAlgorithm } from '../../base/core/crc-combine.ts';
 import { wantedLayout } from '../../storage/placement/wanted-layout.ts';
+
+/** Each try reads and stores the whole object. */
+const REWRITE_TRIES_MAX = 3;
 
 /** The checksums of the copy, and the source they belong to. */
 interface ComputedChecksums {
@@ -55,7 +59,9 @@ export async function copyObject(
       computed = result;
       return { kind: 'raced' };
     }
-    const waiting = isOntoItself(request) ? undefined : waitForLeases(context, request.source);
+    const waiting = isOntoItself(request, request.source)
+      ? undefined
+      : waitForLeases(context, request.source);
     if (waiting !== undefined) {
       await waiting;
       // A source that changes during every wait could never be copied by reference.
@@ -70,7 +76,7 @@ export async function copyObject(
  * class keeps its protection until it has moved, as after a transition.
  */
 function needsMoreParity({ rules }: ObjectContext, request: CopyRequest, source: ObjectRecord): boolean {
-  if (isOntoItself(request)) return false;
+  if (isOntoItself(request, request.source)) return false;
   const { name, m } = wantedLayout(rules, request.properties?.storageClass);
   return name !== wantedLayout(rules, source.storageClass).name && source.blobs.some((blob) => blob.m < m);
 }
@@ -109,7 +115,7 @@ async function decide(
   request: CopyRequest,
   source: FoundRecord,
 ): Promise<CommitDecision> {
-  const isCurrent = isOntoItself(request) && source.isCurrent;
+  const isCurrent = isOntoItself(request, request.source) && source.isCurrent;
   return isCurrent ? evaluateCommit(request.conditions, source) : decideCommit(context, request);
 }
 
@@ -120,12 +126,11 @@ function isPointless(context: ObjectContext, request: CopyRequest): boolean {
   const restores = source.versionId !== undefined && versioningOf(context, bucket) !== undefined;
   const namesStorage = request.namesStorage === true;
   return (
-    isOntoItself(request) && !restores && !namesStorage && changes.every((change) => change === undefined)
+    isOntoItself(request, request.source) &&
+    !restores &&
+    !namesStorage &&
+    changes.every((change) => change === undefined)
   );
-}
-
-function isOntoItself({ bucket, key, source }: CopyRequest): boolean {
-  return source.bucket.id === bucket.id && source.key === key && !isSnapshotBucket(source.bucket);
 }
 
 function copyOf(
@@ -200,15 +205,33 @@ export async function copyThrough(
   signal: AbortSignal,
   { keepsEtag = false } = {},
 ): Promise<CopyOutcome> {
+  for (let tries = 0; tries < REWRITE_TRIES_MAX; tries += 1) {
+    signal.throwIfAborted();
+    const outcome = await tryToCopyThrough(context, request, signal, keepsEtag);
+    if (outcome.kind !== 'source-changed') return outcome;
+  }
+  return { kind: 'source-changed' };
+}
+
+async function tryToCopyThrough(
+  context: ObjectContext,
+  request: CopyRequest,
+  signal: AbortSignal,
+  keepsEtag: boolean,
+): Promise<CopyOutcome> {
   const opened = await openSource<never>(context, request.source, () => undefined);
   if (opened.kind !== 'open') return opened;
   const body = { ...opened.body, announced: [], claims: () => [] };
   // Only with versioning enabled does the source remain, as a noncurrent version.
-  const isRewrite = isOntoItself(request) && versioningOf(context, request.bucket) !== 'Enabled';
+  const isRewrite =
+    isOntoItself(request, request.source) && versioningOf(context, request.bucket) !== 'Enabled';
   const rewrite = isRewrite && { rewrites: opened.record.blobs };
   const like = keepsEtag && { amend: (record: ObjectRecord) => likeSource(request, opened.record, record) };
-  const put = putObject(context, { ...putOf(request, opened.record), ...rewrite, ...like }, body, signal);
+  const onlyOver = requiredFingerprint(context, request, request.source, opened);
+  const write = { ...putOf(request, opened.record), ...rewrite, ...like, onlyOver };
+  const put = putObject(context, write, body, signal);
   const outcome = await put.finally(() => releaseBody(opened.body));
+  if (outcome.kind === 'conflict' && onlyOver !== undefined) return { kind: 'source-changed' };
   if (outcome.kind !== 'stored') return outcome;
   const { record, missingShards } = outcome;
   return { kind: 'copied', record, source: opened.record, missingShards };

@@ -6,6 +6,8 @@
 //       upload is still open and becomes the object again.
 //   C2. The commit has the condition that the upload is open and its parts are unchanged, so no blob can have
 //       been reclaimed.
+//   C3. If a part was copied from the upload's own key, the commit replaces only the object that it was
+//       copied from (rewritten-parts.ts).
 //
 // A concurrent completion and abort may both succeed. The object then exists.
 
@@ -24,6 +26,7 @@ import { openRange } from '../read/open-range.ts';
 import { checksumOfParts, sameChecksum, type ChecksumPlan } from './part-checksums.ts';
 import { replicaOf, retained, versioningOf } from '../commit/next-version.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
+import { areAllOf, rewrittenBy } from './rewritten-parts.ts';
 import { uploadAddressOf } from './upload-part.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import { haveSameOrigins } from '../../contracts/blob-origin.ts';
@@ -94,11 +97,12 @@ async function tryToComplete(context: ObjectContext, request: Completion): Promi
     await uploads.remove(address, { revision: upload.revision });
     return { kind: 'completed', record: made };
   }
-  const decision = decide(context, request, current);
-  if (decision.kind === 'refused') return { kind: decision.verdict };
   const numbers = new Set(request.parts.map(({ number }) => number));
   // An empty list means all parts.
   const chosen = uploaded.parts.filter(({ record }) => numbers.size === 0 || numbers.has(record.number));
+  const decision = decide(context, request, current, chosen);
+  if (decision.kind === 'source-changed') return decision;
+  if (decision.kind === 'refused') return { kind: decision.verdict };
   const condition = (): boolean => uploads.isUnchanged(address, chosen);
   const completes = {
     partBytes: uploaded.parts.reduce((sum, { record }) => sum + record.size, 0),
@@ -114,11 +118,17 @@ async function tryToComplete(context: ObjectContext, request: Completion): Promi
 /** A new version expects the record that was read, or two concurrent completions would each add one. */
 function decide(
   context: ObjectContext,
-  { bucket, conditions }: CompleteUploadRequest,
+  { bucket, conditions, replica }: CompleteUploadRequest,
   current: Versioned<ObjectRecord> | undefined,
-): CommitDecision {
+  chosen: readonly Versioned<PartRecord>[],
+): CommitDecision | { readonly kind: 'source-changed' } {
+  // A recovery completes a reopened upload as a replica. Its parts may be all that is left of the object.
+  const sources = replica === undefined ? rewrittenBy(chosen.map(({ record }) => record)) : [];
   const replacesAny = unconditional(conditions) && versioningOf(context, bucket) === undefined;
-  return replacesAny ? UNCONDITIONAL : evaluateCommit(conditions, current);
+  if (replacesAny && sources.length === 0) return UNCONDITIONAL;
+  const decision = evaluateCommit(conditions, current);
+  if (decision.kind === 'refused' || areAllOf(sources, current?.record)) return decision;
+  return { kind: 'source-changed' };
 }
 
 /** Each step over 10,000 parts takes tens of milliseconds. */

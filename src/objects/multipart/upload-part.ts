@@ -5,6 +5,7 @@
 
 import type { UploadAddress } from '../../metadata/view/upload-listing.ts';
 import { countsRemovedNode, withoutRemovedNodes } from '../commit/removed-nodes.ts';
+import { requiredFingerprint } from '../commit/rewrite-source.ts';
 import { isQuotaRefusal, withRoomForPart } from '../commit/within-quota.ts';
 import { dropBlobs, journalMissing, missingShardsOf } from '../write/after-write.ts';
 import { isKeyRefusal, unlockObject, type ObjectCipher } from '../customer-key.ts';
@@ -25,6 +26,7 @@ import type { ObjectContext } from '../object-context.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { PART_BYTES_MAX } from '../../base/core/limits.ts';
 import { openSource } from '../read/read-source.ts';
+import { partRequestOf } from './rewritten-parts.ts';
 
 export async function uploadPart(
   context: ObjectContext,
@@ -61,6 +63,8 @@ export interface PartToStore {
   readonly body: IncomingBody;
   readonly signal: AbortSignal;
   readonly cipher?: ObjectCipher;
+  /** The fingerprint of the source, if the part is copied from the key of its upload. */
+  readonly rewrites?: string | undefined;
 }
 
 type StoredPart = Exclude<UploadPartOutcome, ChecksumDiffers | DigestMissing>;
@@ -102,7 +106,7 @@ function store(
       modified,
       ...checksumsOf(digests),
       blobs,
-      request: request.requestId,
+      request: partRequestOf(request.requestId, work.rewrites),
     }),
   });
 }
@@ -157,7 +161,8 @@ export async function uploadPartCopy(
   );
   if (opened.kind !== 'open') return opened;
   const body = { ...opened.body, announced: [], claims: () => [] };
-  const part = { request, upload: upload.record, body, signal, ...(cipher && { cipher }) };
+  const rewrites = requiredFingerprint(context, request, source, opened);
+  const part = { request, upload: upload.record, body, signal, rewrites, ...(cipher && { cipher }) };
   const stored = await storePart(context, part).finally(() => releaseBody(opened.body));
   return stored.kind === 'stored' ? { ...stored, source: opened.record } : stored;
 }

@@ -42,6 +42,8 @@ export function waitForLeases(
 export interface OpenSource {
   readonly kind: 'open';
   readonly record: ObjectRecord;
+  /** False for an archived version. */
+  readonly isCurrent: boolean;
   readonly body: OutgoingBody;
 }
 
@@ -72,7 +74,7 @@ export async function openSource<R extends { readonly kind: string }>(
     const opened = await openRange(context, record.blobs, range, followed);
     if (opened.kind !== 'open') continue;
     const body = opened.read(cipher);
-    return { kind: 'open', record, body: source.pace?.(body) ?? body };
+    return { kind: 'open', record, isCurrent: found.isCurrent, body: source.pace?.(body) ?? body };
   }
   throw new PredastoreError('shards-unavailable', 'the shards of the source cannot be found');
 }

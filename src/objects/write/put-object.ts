@@ -24,10 +24,11 @@ import { addressOf } from '../read/find-record.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
 import { isQuotaRefusal, withRoomForObject } from '../commit/within-quota.ts';
 import { keepsProtection, protectionError } from '../commit/rewrite-protection.ts';
+import { fingerprintOf } from '../commit/rewrite-source.ts';
 import { withPendingWrite, type PendingWrite } from './pending-write.ts';
 import { checksumsOf, storeBody, type BodyToStore, type StoredBody } from './store-body.ts';
 import { haveSameOrigins } from '../../contracts/blob-origin.ts';
-import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
+import type { ObjectRecord } from '../../contracts/records.ts';
 import type { IncomingBody } from '../../base/core/body.ts';
 import type { Reservation } from '../../metadata/quota/quota-gate.ts';
 import type { ObjectContext } from '../object-context.ts';
@@ -202,8 +203,8 @@ async function decide(
   record: ObjectRecord,
   first: CommitBasis | undefined,
 ): Promise<CommitDecision> {
-  const { confirm, conditions, rewrites } = request;
-  if (rewrites !== undefined) return decideRewrite(context, request, rewrites, record);
+  const { confirm, conditions, rewrites, onlyOver } = request;
+  if (rewrites !== undefined || onlyOver !== undefined) return decideRewrite(context, request, record);
   if (confirm === undefined) return first ?? decideCommit(context, request);
   // A new version needs the current one. Reading it first also passes the barrier that `confirm` needs.
   let decision: CommitDecision = UNCONDITIONAL;
@@ -214,16 +215,34 @@ async function decide(
   return decision.kind === 'go' ? { asOf, ...decision } : decision;
 }
 
-/** Repair may have completed the old blobs during the copy, so the record is read again and compared. */
+/** During the copy, a client may have changed the object, and repair may have completed its blobs. */
 async function decideRewrite(
   context: ObjectContext,
   request: PutRequest,
-  copied: readonly BlobRecord[],
   { storageClass, blobs }: ObjectRecord,
 ): Promise<CommitDecision> {
+  const { rewrites: copied, onlyOver } = request;
   const current = await context.metadata.objects.get(addressOf(request));
-  const replaced =
-    current !== undefined && haveSameOrigins(current.record.blobs, copied) ? current.record.blobs : copied;
-  if (!keepsProtection(context, { replaced, storageClass, blobs })) throw protectionError();
+  if (onlyOver !== undefined && !mayRewrite(current?.record, onlyOver, blobs))
+    return { kind: 'refused', verdict: 'conflict' };
+  if (copied !== undefined) {
+    const replaced =
+      current !== undefined && haveSameOrigins(current.record.blobs, copied) ? current.record.blobs : copied;
+    if (!keepsProtection(context, { replaced, storageClass, blobs })) throw protectionError();
+  }
   return evaluateCommit(request.conditions, current);
+}
+
+/**
+ * The current record may be that of an earlier try, which an isolated leader refused and the next one
+ * applied. A refusal would then delete the shards that it names.
+ */
+function mayRewrite(
+  current: ObjectRecord | undefined,
+  fingerprint: string,
+  written: ObjectRecord['blobs'],
+): boolean {
+  if (current === undefined) return false;
+  const isOwn = written.length > 0 && haveSameOrigins(current.blobs, written);
+  return isOwn || fingerprintOf(current) === fingerprint;
 }

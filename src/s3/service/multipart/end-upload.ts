@@ -30,6 +30,9 @@ import { locateUpload, noSuchUpload, requirePartNumber, uploadPermit } from './u
 type Request = Readonly<RequestOf<'CompleteMultipartUpload'>>;
 type Refusal = Exclude<CompleteUploadOutcome, { kind: 'completed' }>;
 
+const SOURCE_CHANGED =
+  'Parts of this upload were copied from its own key, and another request has since changed or deleted that object. Abort the upload, and start the copy again.';
+
 export function completeMultipartUpload(parts: ServiceParts): TypedHandler<'CompleteMultipartUpload'> {
   return async (request, call) => {
     const listed = (request.MultipartUpload?.Parts ?? []).map(completedPartOf);
@@ -103,6 +106,8 @@ function completionErrorOf(outcome: Refusal, request: Request): S3Error {
   switch (outcome.kind) {
     case 'no-such-upload':
       return noSuchUpload(request.UploadId);
+    case 'source-changed':
+      return new S3Error('ConditionalRequestConflict', SOURCE_CHANGED);
     case 'no-parts':
       return malformedXml('Upload at least one part, and list it.');
     case 'invalid-part':

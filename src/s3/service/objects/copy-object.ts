@@ -24,6 +24,8 @@ type Request = Readonly<RequestOf<'CopyObject'>>;
 
 const POINTLESS =
   "This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.";
+const SOURCE_CHANGED =
+  'Other requests kept changing the object while it was copied onto itself. Nothing was copied. Repeat the request.';
 
 export function copyObject(parts: ServiceParts): TypedHandler<'CopyObject'> {
   return async (request, call) => {
@@ -87,6 +89,8 @@ function copyErrorOf(outcome: Exclude<CopyOutcome, { kind: 'copied' }>, request:
       return sourceErrorOf(outcome, request);
     case 'pointless':
       return invalidRequest(POINTLESS);
+    case 'source-changed':
+      return new S3Error('ConditionalRequestConflict', SOURCE_CHANGED);
     default:
       return commitErrorOf(outcome.kind, request);
   }

@@ -31,8 +31,14 @@ const PROTECTION: Bugs = {
   ],
   // A copy onto the same key during an outage exchanges complete blobs for one that lacks shards.
   'degraded-copy-onto-itself': [
-    ['src/objects/write/put-object.ts', 'if (rewrites !== undefined)', 'if (false)'],
+    ['src/objects/write/put-object.ts', 'if (copied !== undefined)', 'if (false)'],
   ],
+  // A copy onto the same key that moves data undoes the writes that were acknowledged meanwhile.
+  'copy-onto-itself-undoes-write': [
+    ['src/objects/write/put-object.ts', '!mayRewrite(current?.record, onlyOver, blobs)', 'false'],
+  ],
+  // An upload whose parts were copied from its own key undoes the writes that were acknowledged meanwhile.
+  'copied-parts-undo-write': [['src/objects/multipart/upload-part.ts', 'work.rewrites', 'undefined']],
   // A copy into a stronger class is acknowledged with the parity of its source.
   'copy-keeps-weaker-parity': [
     [
