@@ -23,6 +23,7 @@ const RACES: readonly MixName[] = [
   'uploads',
   'copies',
   'overwritten sources',
+  'overtaken rewrites',
 ];
 const LAGS = [
   'the machine is cut off from its peers',

@@ -60,13 +60,14 @@ const BASICS = {
   ],
 };
 
-/** One bug that the set-up shows, one that the clients notice, and one that the disks show. */
+/** Bugs that the set-up shows, that the clients notice, and that the disks show. */
 const PLANTED = {
   'unsynced-directories': ['status', /init has not synced/],
   'snapshot-retains-twice': [
     'snapshots, buckets and expired objects are deleted',
     /no order explains it|snapshot/,
   ],
+  'copy-onto-itself-undoes-write': ['clients race for keys and uploads', /no order explains it/],
   'shared-blob-reclaimed': ['commits arrive after the graces', /no declared fault explains that/],
 } as const;
 

@@ -42,6 +42,20 @@ const SCRIPTS: [string, BucketKind, Script][] = [
       see({ size: isRight ? 1 : ABSENT });
     },
   ],
+  ...[{ size: 2 }, { size: 2, over: 1, how: 'append' }, { size: ABSENT, id: NO_MARKER }].map(
+    (change): (typeof SCRIPTS)[number] => [
+      `a copy onto itself undoes ${JSON.stringify(change)}`,
+      'plain',
+      ({ done, lost, see, span }, isRight) => {
+        done({ size: 1 });
+        const copy = lost({ size: 1, rewrites: [1] });
+        const began = span();
+        done(change);
+        copy.happened({ ...began, endedAt: span().endedAt });
+        see({ size: isRight ? change.size : 1 });
+      },
+    ],
+  ),
   [
     'a deleted object returns',
     'plain',

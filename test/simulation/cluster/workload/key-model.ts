@@ -60,6 +60,8 @@ export interface Write extends Properties {
   readonly id?: string | undefined;
   /** The condition: the size that the current object must have. */
   readonly over?: number | undefined;
+  /** It has read its content from its own key, whose current object must still have each of these sizes. */
+  readonly rewrites?: readonly number[] | undefined;
   /** Its reply leaves open whether it has written the object or only found it. */
   readonly isOptional?: true;
   /** An `upload` is a PutObject whose shards are enough to restore it. */
@@ -194,6 +196,7 @@ function allows(stacks: Stacks, change: Change): boolean {
   const stack = stacks[change.key];
   switch (change.kind) {
     case 'write':
+      if (change.rewrites?.some((size) => size !== sizeOf(stack)) === true) return false;
       return (
         meets(change.over, stack) || (change.how === 'append' && change.over === 0 && stack.length === 0)
       );

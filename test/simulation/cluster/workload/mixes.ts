@@ -7,9 +7,15 @@ import { adminKms, putBucketLifecycleConfiguration, setClusterLeases } from './b
 import { MODELS, type OperationModel } from './models.ts';
 import { createSnapshot } from './snapshots.ts';
 import { raceWithOverwrite } from './source-race.ts';
-import { completeAndReplacePart, raceWithCompletion } from './uploads.ts';
+import { completeAndReplacePart, copyPartAndChange, raceWithCompletion } from './uploads.ts';
 import type { World } from './world.ts';
-import { appendToObject, copyAndReplaceSource, mayBeUnversioned, putAndUndo } from './writes.ts';
+import {
+  appendToObject,
+  copyAndReplaceSource,
+  mayBeUnversioned,
+  putAndUndo,
+  rewriteAndChange,
+} from './writes.ts';
 
 export interface Mix {
   readonly models: readonly OperationModel[];
@@ -120,6 +126,10 @@ export const MIXES = {
     shares: { kept: 0.1, spread: 0.8, conditional: 0, readBack: 0 },
   },
   'deletions of buckets': { models: [{ weight: 1, run: raceWithDeletion }] },
+  'overtaken rewrites': {
+    models: [FIRST_KMS_KEY, { weight: 3, run: rewriteAndChange }, { weight: 2, run: copyPartAndChange }],
+    shares: { kms: 0.7, conditional: 0, readBack: 0 },
+  },
   'overwritten sources': { models: [{ weight: 1, run: raceWithOverwrite }] },
   'new objects': {
     models: [FIRST_KMS_KEY, APPENDS, ...weighted({ PutObject: 8, CompleteMultipartUpload: 1 })],

@@ -41,6 +41,7 @@ export const MODELS: Partial<Record<OperationName, readonly OperationModel[]>> =
   CopyObject: [
     { weight: 8, run: writes.copyObject, isEssential: true },
     { weight: 2, run: writes.copyAndReplaceSource, fits: isLasting },
+    { weight: 1, run: writes.rewriteAndChange, fits: isLasting },
   ],
   RenameObject: [{ weight: 5, run: writes.renameObject, fits: writes.mayBeUnversioned }],
   DeleteObject: [{ weight: 8, run: writes.deleteObject }],
@@ -68,7 +69,10 @@ export const MODELS: Partial<Record<OperationName, readonly OperationModel[]>> =
 
   CreateMultipartUpload: [{ weight: 2, run: uploads.createMultipartUpload }],
   UploadPart: [{ weight: 2, run: uploads.uploadPart }],
-  UploadPartCopy: [{ weight: 2, run: uploads.uploadPartCopy }],
+  UploadPartCopy: [
+    { weight: 2, run: uploads.uploadPartCopy },
+    { weight: 1, run: uploads.copyPartAndChange, fits: isLasting },
+  ],
   CompleteMultipartUpload: [
     { weight: 3, run: uploads.completeMultipartUpload, isEssential: true },
     { weight: 2, run: uploads.raceWithCompletion },

@@ -8,6 +8,8 @@ export interface Part {
   readonly number: number;
   readonly size: number;
   readonly etag: string;
+  /** The size of its source, if that was the current object of the upload's own key. */
+  readonly rewrites?: readonly number[];
 }
 
 export interface Upload extends Place {

@@ -5,6 +5,7 @@
 //   2. A completion makes an object of exactly the parts that it lists. If another completion has begun, it may
 //      return the object of that one instead. It may succeed beside an abort.
 //   3. Completions with the same parts make one version, unless another write comes between them.
+//   4. A completion with a part that was copied from its own key replaces only the source of that part.
 
 import { MIB, PART_BYTES_MIN } from '../../../../src/base/core/limits.ts';
 import type { ReplyOf } from '../../../../src/contracts/operations.ts';
@@ -14,8 +15,9 @@ import { md5Of } from './contents.ts';
 import { ABSENT } from './key-model.ts';
 import { drawSelection, noteEtag, readObject, see, seeAbsence } from './reads.ts';
 import { mayBe, sizeOfPart, type Part, type Upload } from './upload.ts';
-import type { World } from './world.ts';
+import type { Place, World } from './world.ts';
 import {
+  changeContent,
   COPY_REFUSALS,
   deleteAt,
   drawCondition,
@@ -23,6 +25,8 @@ import {
   drawProperties,
   judgeEtag,
   perform,
+  putAt,
+  rewrittenSizes,
   written,
 } from './writes.ts';
 
@@ -39,8 +43,11 @@ export function openUploads(world: World): Upload[] {
 }
 
 /** Opens an upload, and sends some parts at once. */
-async function create(world: World, bucket: Bucket): Promise<Upload | undefined> {
-  const place = world.targetPlace(bucket);
+async function create(
+  world: World,
+  bucket: Bucket,
+  place = world.targetPlace(bucket),
+): Promise<Upload | undefined> {
   const { properties, members } = drawProperties(world, place);
   const checksum = world.chance.chance(0.4) && { ChecksumAlgorithm: 'CRC32', ChecksumType: 'FULL_OBJECT' };
   const { reply, endedAt } = await world.askIn(bucket, 'CreateMultipartUpload', {
@@ -107,17 +114,17 @@ async function sendPart(world: World, upload: Upload, number = drawNumber(world,
   upload.parts.push({ number, size: body.length, etag: answer.reply.ETag });
 }
 
-/** Copies a range, often while its source is deleted. */
-async function copyPart(world: World, upload: Upload): Promise<void> {
+/** Copies a range. Unless the source is given, it is often deleted meanwhile. */
+async function copyPart(world: World, upload: Upload, from?: Place): Promise<void> {
   const { contents, chance } = world;
-  const source = drawCopySource(world, upload.bucket);
+  const source = drawCopySource(world, upload.bucket, from);
   if (source === undefined || !contents.has(source.size)) return;
   const { target } = source;
   const size = contents.unusedSize(chance.integer(Math.ceil(source.size / 3), source.size));
   if (size > source.size) return;
   const first = chance.pick([0, source.size - size, chance.integer(0, source.size - size)]);
   contents.adopt(contents.bytesOf(source.size).subarray(first, first + size));
-  const number = drawNumber(world, upload);
+  const number = from === undefined ? drawNumber(world, upload) : 1;
   const request = {
     ...nameOf(upload),
     ...source.members,
@@ -132,10 +139,11 @@ async function copyPart(world: World, upload: Upload): Promise<void> {
     seeAbsence(world, target, answer);
     if (answer.reply === undefined) return;
     see(world, target, [{ key: target.key, at: target.at, size: source.size }], answer);
-    upload.parts.push({ number, size, etag: answer.reply.CopyPartResult.ETag });
+    const rewrites = rewrittenSizes(upload, source);
+    upload.parts.push({ number, size, etag: answer.reply.CopyPartResult.ETag, rewrites });
   };
   const deletes = target.key.startsWith('hot-') && !target.group.isRetired && chance.chance(0.5);
-  await (deletes ? world.race(copy, () => deleteAt(world, target)) : copy());
+  await (deletes && from === undefined ? world.race(copy, () => deleteAt(world, target)) : copy());
 }
 
 /** The parts from number 1 on. Sometimes it omits the last one, or lists replaced or too small ones. */
@@ -173,11 +181,12 @@ async function complete(world: World, upload: Upload, parts = drawParts(world, u
       await world.askIn(upload.bucket, 'CompleteMultipartUpload', request, { expects: ENDED }),
     );
   results.add(result);
+  const rewrites = parts.flatMap((part) => part.rewrites ?? []);
   const answer = await upload.isOpen.change(false, world.caller.now(), () =>
     perform(world, upload, {
       name: 'CompleteMultipartUpload',
       request,
-      change: { kind: 'write', how: 'multipart', key, over, ...result, ...properties },
+      change: { kind: 'write', how: 'multipart', key, over, rewrites, ...result, ...properties },
       disallowed: ['PreconditionFailed'],
       expects: ['NoSuchKey', 'InvalidPart', 'EntityTooSmall', ...ENDED],
       outcomeOf: (reply) => (results.size > 1 ? { isOptional: true } : written(reply)),
@@ -291,6 +300,20 @@ export const raceWithCompletion = withUpload(async (world, upload) => {
   await world.race(completion, () => rival(world, upload));
   await checkParts(world, upload);
 });
+
+/** The content of a key changes after an upload has copied a part from that key. */
+export async function copyPartAndChange(world: World, bucket: Bucket): Promise<void> {
+  const place = world.placeIn(bucket, bucket.newGroup('hot'));
+  await putAt(world, place);
+  const upload = await create(world, bucket, place);
+  if (upload === undefined) return;
+  await copyPart(world, upload, place);
+  await world.race(
+    () => complete(world, upload),
+    () => changeContent(world, place),
+  );
+  await readObject(world, place);
+}
 
 /** A completion races with the replacement of a part, whose blobs it names. */
 export async function completeAndReplacePart(world: World, bucket: Bucket): Promise<void> {

@@ -243,6 +243,12 @@ export function drawCopySource(world: World, { account }: Bucket, preferred?: Pl
 
 export const COPY_REFUSALS = ['PreconditionFailed', 'NoSuchKey', 'NoSuchVersion'];
 
+/** For `Write.rewrites`. A copy from a named version restores it over whatever is current. */
+export function rewrittenSizes(place: Place, { target, size }: { target: Target; size: number }): number[] {
+  const isOwnKey = target.bucket === place.bucket && target.key === place.key;
+  return isOwnKey && target.at === undefined ? [size] : [];
+}
+
 /** What a copy takes over from its source, as far as only one value is possible. */
 function inherited({ group, key }: Place, size: number): Properties {
   const [first] = group.attempts.map(({ action }) => action);
@@ -258,7 +264,10 @@ export function copyObject(world: World, bucket: Bucket): Promise<void> {
   return copyTo(world, place, place);
 }
 
-/** A copy reads its source and writes its destination at two moments, so it is two events. */
+/**
+ * A copy reads its source and writes its destination at two moments, so it is two events. A copy onto itself
+ * must still find its source when it writes.
+ */
 async function copyTo(world: World, place: Place, from?: Place): Promise<void> {
   const source = drawCopySource(world, place.bucket, from);
   if (source === undefined) return putAt(world, place);
@@ -279,6 +288,7 @@ async function copyTo(world: World, place: Place, from?: Place): Promise<void> {
       key: place.key,
       size,
       over,
+      rewrites: rewrittenSizes(place, source),
       ...properties,
       ...(inherits && inherited(target, size)),
     },
@@ -364,6 +374,23 @@ export async function copyAndReplaceSource(world: World, bucket: Bucket): Promis
         ? putAt(world, from)
         : deleteAt(world, { ...from, at: drawVersion(world, from, 1) }),
   );
+}
+
+/** Replaces, extends or deletes the current object. */
+export async function changeContent(world: World, place: Place): Promise<void> {
+  const appends = mayBeUnversioned(place.bucket, world) ? [appendAt] : [];
+  await world.chance.pick([putAt, deleteAt, ...appends])(world, place);
+}
+
+/** A copy onto itself races with a change of the content. */
+export async function rewriteAndChange(world: World, bucket: Bucket): Promise<void> {
+  const place = world.placeIn(bucket, bucket.newGroup('hot'));
+  await putAt(world, place);
+  await world.race(
+    () => copyTo(world, place, place),
+    () => changeContent(world, place),
+  );
+  await readHead(world, place);
 }
 
 export async function deleteObjects(world: World, bucket: Bucket): Promise<void> {
