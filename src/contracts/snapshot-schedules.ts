@@ -55,7 +55,10 @@ export interface ScheduleRecord {
   readonly lockSeconds?: number;
   /** Every run has the current permissions of this caller. Absent: an operator created the schedule. */
   readonly creator?: ScheduleCreator;
-  /** Snapshots up to this number belong to a deleted schedule of the same name. */
+  /**
+   * The schedule never deletes the snapshots up to this number. They belong to a deleted schedule of the same
+   * name, or are from before a bucket left this one.
+   */
   readonly after: number;
   readonly lastRun?: ScheduleRun;
 }

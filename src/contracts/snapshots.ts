@@ -30,6 +30,7 @@ export interface SnapshotRecord {
   readonly v: 1;
   /** Numbers ascend in the order of creation, and are never reused. */
   readonly number: number;
+  /** If a schedule took the snapshot, this is its hold (snapshot-holds.ts). */
   readonly name?: string;
   /** The account that took the snapshot. */
   readonly account: string;

@@ -38,6 +38,7 @@ const EXEMPT = {
     'objects/write/after-write',
     'objects/write/blob-shards',
   ],
+  'It changes a record, and never deletes one.': ['features/snapshots/holds'],
   'The node keeps another copy of the same shard.': ['storage/disks/disk-mover'],
   'It implements a call that this test finds.': [
     'features/access-log/internal-accesses',

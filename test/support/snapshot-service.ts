@@ -71,6 +71,8 @@ export class SnapshotService {
       buckets: createBucketStore({ metadata: plane, clock: systemClock, random: systemRandom }),
       view: plane.buckets,
       snapshots: node.snapshots,
+      // Tests of this service restore no key.
+      restorer: { forecastQuotas: async ({ growth }) => ({ refusals: new Map(), growth }) },
       identities: { identityOf: (accountId, arn) => this.#identity(accountId, arn) },
       accounts: { principalOf: () => undefined, accountOf: () => undefined, displayNameOf: String },
       region: REGION,

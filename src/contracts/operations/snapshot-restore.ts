@@ -4,9 +4,11 @@ import { operation } from '../declaration.ts';
 import { RESTORE_KEYS_MAX, RESTORE_MESSAGE_MAX } from '../restore-limits.ts';
 import { bucket, echoedEncoding, encodingType, key } from '../members.ts';
 import { flag, integer, list, object, oneOf, text } from '../shape.ts';
+import { HOLD_DAYS } from '../snapshot-holds.ts';
 import { BUCKET_CHANGE_ERRORS, continuationToken } from './shared.ts';
 
 const COUNT = Number.MAX_SAFE_INTEGER;
+const HOLDS = `Each call holds the snapshot against its schedule for ${HOLD_DAYS} days.`;
 
 const snapshot = text([1, 63], 'The number or the name of the snapshot.').query('snapshot');
 const snapshotNumber = integer([1, COUNT], 'The number of the snapshot.');
@@ -23,8 +25,7 @@ const nextToken = text(32_768, 'Send it with the next call. Absent: the work is 
 
 export const restoreSnapshot = operation('RestoreSnapshot', {
   kind: 'edit',
-  about:
-    'Puts one page of the keys that changed since a snapshot back to their state in it. It copies no object data, and repeating a call is harmless.',
+  about: `Puts one page of the keys that changed since a snapshot back to their state in it. It copies no object data, and repeating a call is harmless. ${HOLDS}`,
   support: { remark: 'an extension: `POST /bucket?restore-snapshot`' },
   http: 'POST bucket?restore-snapshot',
   action: 's3:SnapshotRestore',
@@ -34,7 +35,7 @@ export const restoreSnapshot = operation('RestoreSnapshot', {
     Bucket: bucket,
     Snapshot: snapshot,
     Prefix: text(1024, 'Only keys that start with this.').query('prefix').optional(),
-    DryRun: flag('Changes nothing, and reports what a restore would do.').query('dry-run').optional(),
+    DryRun: flag('Changes no object, and reports what a restore would do.').query('dry-run').optional(),
     UndoSnapshot: text(
       [1, 63],
       'A later snapshot of the bucket. Keys that were written after it are kept, so it can undo the whole restore.',
@@ -73,8 +74,7 @@ export const restoreSnapshot = operation('RestoreSnapshot', {
 
 export const forkBucket = operation('ForkBucket', {
   kind: 'edit',
-  about:
-    'Creates a bucket from a snapshot, and adds one page of its objects without copying their data. The bucket answers ForkIncomplete until the last page is done. A repeated call resumes the fork.',
+  about: `Creates a bucket from a snapshot, and adds one page of its objects without copying their data. The bucket answers ForkIncomplete until the last page is done. A repeated call resumes the fork. ${HOLDS}`,
   support: { remark: 'an extension: `POST /bucket?fork`' },
   http: 'POST bucket?fork',
   action: 's3:SnapshotFork',

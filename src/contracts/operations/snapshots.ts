@@ -53,6 +53,10 @@ const snapshot = {
   Owner: owner,
   Created: timestamp,
   LockedUntil: timestamp.optional(),
+  HeldUntil: text(
+    64,
+    'ISO 8601. A restore or a fork holds the snapshot against its schedule until then.',
+  ).optional(),
   Schedule: scheduleName.optional(),
   BucketCount: integer(COUNT, 'The buckets that the caller may see, on all pages together.'),
   Buckets: list(
@@ -184,7 +188,7 @@ const lockSeconds = seconds('Each snapshot is locked for this long.');
 export const putSnapshotSchedule = operation('PutSnapshotSchedule', {
   kind: 'change',
   about:
-    "Creates or replaces a schedule. It needs KeepCount, KeepSeconds or both. Every run has the caller's permissions at that time.",
+    "Creates or replaces a schedule. The snapshots of a bucket that leaves it are kept. It needs KeepCount, KeepSeconds or both. Every run has the caller's permissions at that time.",
   support: { remark: 'an extension: `PUT /?snapshot-schedules`' },
   http: 'PUT service?snapshot-schedules',
   action: 's3:SnapshotSchedule',

@@ -5,12 +5,14 @@
 
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { invalidArgument } from '../../contracts/s3-errors.ts';
+import { givenName } from '../../contracts/snapshot-holds.ts';
 import { SNAPSHOT_BUCKETS_PER_PAGE_MAX, SNAPSHOTS_PER_PAGE_MAX } from '../../contracts/snapshot-schedules.ts';
 import { snapshotBucketName, type SnapshotBucket, type SnapshotRecord } from '../../contracts/snapshots.ts';
 import { definedFields } from '../../s3/service/handler.ts';
 import { decodeToken, encodeToken } from '../../s3/service/listing/listing.ts';
 import { controls, type SnapshotCaller } from './caller.ts';
 import { findSnapshot } from './find-snapshot.ts';
+import { heldUntil } from './holds.ts';
 import type { SnapshotService } from './snapshot-parts.ts';
 
 type Described = ReplyOf<'CreateSnapshot'>;
@@ -49,16 +51,20 @@ export async function listSnapshots(
 export function describeSnapshot(
   parts: SnapshotService,
   caller: SnapshotCaller,
-  { number, name, account, created, lockedUntil, schedule }: SnapshotRecord,
+  snapshot: SnapshotRecord,
   buckets: Members,
 ): Described {
+  const { number, account, created, lockedUntil, schedule } = snapshot;
   const isOwn = controls(caller, account);
+  // The hold on a snapshot of several accounts would tell one of them when another one restores.
+  const seesHold = isOwn || snapshot.buckets.every((member) => caller.reaches(member.account));
   return definedFields<Described>({
     Number: number,
-    Name: isOwn ? name : undefined,
+    Name: isOwn ? givenName(snapshot) : undefined,
     Owner: account,
     Created: created,
     LockedUntil: lockedUntil,
+    HeldUntil: seesHold ? heldUntil(snapshot, parts.time) : undefined,
     Schedule: isOwn ? schedule : undefined,
     BucketCount: buckets.length,
     Buckets: buckets.slice(0, SNAPSHOT_BUCKETS_PER_PAGE_MAX).map((member) => ({

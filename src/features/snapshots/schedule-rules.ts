@@ -3,6 +3,7 @@
 import { holderOfRole } from '../../auth/sessions/holders.ts';
 import type { ScheduleRecord, ScheduleRun } from '../../contracts/snapshot-schedules.ts';
 import type { SnapshotBucket, SnapshotRecord } from '../../contracts/snapshots.ts';
+import { sparedAmong, withHoldLimit } from './holds.ts';
 import { isLocked } from './locks.ts';
 import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
 import type { TrustedTime } from '../../base/platform/trusted-time.ts';
@@ -13,6 +14,9 @@ import type { TrustedTime } from '../../base/platform/trusted-time.ts';
  */
 const AGED_PER_RUN_MAX = 2;
 const OVERDUE_AFTER_MS = 60_000;
+
+/** False for a deleted bucket, also if another one has its name. */
+type Exists = (bucket: SnapshotBucket) => boolean;
 
 /** Oldest first, if `all` is. */
 function snapshotsOf(schedule: ScheduleRecord, all: readonly SnapshotRecord[]): readonly SnapshotRecord[] {
@@ -62,19 +66,76 @@ export function isOverdue(
 }
 
 /**
- * The snapshots that one run deletes, oldest first. They are never locked, never the newest, and never the
- * last one of a bucket in the schedule's scope, so runs that leave a bucket out do not delete all its data.
+ * Whether a snapshot has a bucket that has left a schedule of these buckets: it is no longer named, or it was
+ * deleted, even if another bucket has its name now. No bucket leaves a schedule of all buckets, or every
+ * temporary bucket of any tenant would keep snapshots for ever, until the limits stop the schedule.
  */
+function hasFormerBucket(
+  { buckets }: SnapshotRecord,
+  names: ScheduleRecord['buckets'],
+  exists: Exists,
+): boolean {
+  return names !== undefined && buckets.some((bucket) => !names.includes(bucket.name) || !exists(bucket));
+}
+
+/**
+ * The `after` of a schedule that replaces `before`. It gives up the snapshots up to the last one of a bucket
+ * that has left, so they also stay if a later replacement includes that bucket again.
+ */
+export function lastGivenUp(
+  before: ScheduleRecord,
+  names: ScheduleRecord['buckets'],
+  all: readonly SnapshotRecord[],
+  exists: Exists,
+): number {
+  const isGivenUp = (snapshot: SnapshotRecord): boolean =>
+    hasFormerBucket(snapshot, before.buckets, exists) || hasFormerBucket(snapshot, names, exists);
+  return snapshotsOf(before, all).findLast(isGivenUp)?.number ?? before.after;
+}
+
+/** The snapshots that one run deletes, oldest first: those beyond the retention that no hold spares. */
 export function expiredSnapshots(
   schedule: ScheduleRecord,
   all: readonly SnapshotRecord[],
   time: TrustedTime,
-  exists: (bucket: SnapshotBucket) => boolean,
+  exists: Exists,
 ): readonly SnapshotRecord[] {
+  const { surplus, aged } = beyondRetention(schedule, all, time, exists);
+  const spared = sparedAmong([...surplus, ...aged], time);
+  const isExpired = (snapshot: SnapshotRecord): boolean => !spared.includes(snapshot);
+  return [...surplus.filter(isExpired), ...aged.filter(isExpired).slice(0, AGED_PER_RUN_MAX)];
+}
+
+/** The changes that a run makes to the limits of holds, by snapshot number. */
+export function holdLimitChanges(
+  schedule: ScheduleRecord,
+  all: readonly SnapshotRecord[],
+  time: TrustedTime,
+  exists: Exists,
+): ReadonlyMap<number, (record: SnapshotRecord) => SnapshotRecord> {
+  const { surplus, aged } = beyondRetention(schedule, all, time, exists);
+  const outdated = new Set([...surplus, ...aged].map(({ number }) => number));
+  const limited = (record: SnapshotRecord): SnapshotRecord =>
+    withHoldLimit(record, schedule, outdated.has(record.number), time);
+  const changing = snapshotsOf(schedule, all).filter((snapshot) => limited(snapshot) !== snapshot);
+  return new Map(changing.map(({ number }) => [number, limited]));
+}
+
+/**
+ * The snapshots beyond the count, and the others beyond the age. They are never locked, never the newest,
+ * never of a bucket that has left the schedule, and never the last one of an existing bucket, so runs that
+ * leave a bucket out do not delete all its data.
+ */
+function beyondRetention(
+  schedule: ScheduleRecord,
+  all: readonly SnapshotRecord[],
+  time: TrustedTime,
+  exists: Exists,
+): Readonly<Record<'surplus' | 'aged', readonly SnapshotRecord[]>> {
   const { keepCount = Infinity, keepSeconds = Infinity, lockSeconds = 0, buckets: names } = schedule;
-  const own = snapshotsOf(schedule, all);
+  const own = snapshotsOf(schedule, all).filter((snapshot) => !hasFormerBucket(snapshot, names, exists));
   const firstKept = Math.max(0, own.length - keepCount);
-  const last = lastOfEachBucket(own, (bucket) => names?.includes(bucket.name) ?? exists(bucket));
+  const last = lastOfEachBucket(own, exists);
   const futureMs = time.latestMs() + 2 * CLOCK_DIFFERENCE_MAX_MS;
   const isMisdated = ({ created }: SnapshotRecord): boolean => Date.parse(created) > futureMs;
   // A snapshot that a wrong clock has dated in the future is at least as old as the next one.
@@ -92,7 +153,7 @@ export function expiredSnapshots(
   const aged = own
     .slice(firstKept, -1)
     .filter((snapshot) => mayDelete(snapshot) && hasAge(snapshot, keepSeconds));
-  return [...own.slice(0, firstKept).filter(mayDelete), ...aged.slice(0, AGED_PER_RUN_MAX)];
+  return { surplus: own.slice(0, firstKept).filter(mayDelete), aged };
 }
 
 /** A run computes the end of the lock shortly before it dates the snapshot. */
@@ -101,15 +162,12 @@ function hasScheduledLock({ created, lockedUntil = '' }: SnapshotRecord, lockSec
   return lockMs > 0 && lockMs <= lockSeconds * 1000;
 }
 
-function lastOfEachBucket(
-  snapshots: readonly SnapshotRecord[],
-  isInScope: (bucket: SnapshotBucket) => boolean,
-): ReadonlySet<SnapshotRecord> {
+function lastOfEachBucket(snapshots: readonly SnapshotRecord[], exists: Exists): ReadonlySet<SnapshotRecord> {
   const seen = new Set<string>();
   const last = new Set<SnapshotRecord>();
   for (const snapshot of snapshots.toReversed()) {
     for (const bucket of snapshot.buckets) {
-      if (!seen.has(bucket.name) && isInScope(bucket)) last.add(snapshot);
+      if (!seen.has(bucket.name) && exists(bucket)) last.add(snapshot);
       seen.add(bucket.name);
     }
   }

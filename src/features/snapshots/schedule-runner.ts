@@ -9,7 +9,6 @@
 
 import { deniedBecause, invalidRequest, isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import type { ScheduleRecord, ScheduleRun } from '../../contracts/snapshot-schedules.ts';
-import type { SnapshotBucket } from '../../contracts/snapshots.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
@@ -20,7 +19,7 @@ import { isRefusal } from '../../s3/service/access/current-view.ts';
 import { definedFields } from '../../s3/service/handler.ts';
 import { operatorCaller, tenantCaller, type SnapshotCaller } from './caller.ts';
 import { deleteSnapshot, lockDaysOf, lockLimitMessage } from './locks.ts';
-import { expiredSnapshots, isDue } from './schedule-rules.ts';
+import { expiredSnapshots, holdLimitChanges, isDue } from './schedule-rules.ts';
 import type { SnapshotService } from './snapshot-parts.ts';
 import { takeSnapshot } from './take-snapshot.ts';
 import type { FeatureContext } from '../feature.ts';
@@ -149,8 +148,7 @@ export class ScheduleRunner {
 
   /** Deletes the expired snapshots, and returns the first refusal. */
   async #expire(schedule: ScheduleRecord, caller: SnapshotCaller): Promise<S3Error | undefined> {
-    const exists = (bucket: SnapshotBucket): boolean =>
-      this.#parts.snapshots.sourceOf(bucket).deleted === undefined;
+    const { exists } = this.#parts.snapshots;
     const expired = (): ReturnType<typeof expiredSnapshots> => {
       const time = this.#parts.gate.admit('snapshots');
       if (time === undefined || this.#current(schedule) === undefined) return [];
@@ -168,7 +166,18 @@ export class ScheduleRunner {
         if (error.code === 'AccessDenied') refusal ??= error;
       }
     }
+    await this.#limitHolds(schedule);
     return refusal;
+  }
+
+  async #limitHolds(schedule: ScheduleRecord): Promise<void> {
+    const { catalog, exists } = this.#parts.snapshots;
+    const time = this.#parts.gate.admit('snapshots');
+    if (time === undefined || this.#current(schedule) === undefined) return;
+    for (const [number, limited] of holdLimitChanges(schedule, catalog.viewedAll(), time, exists)) {
+      if (this.#stopping.signal.aborted) break;
+      await catalog.change(number, limited);
+    }
   }
 
   #record(schedule: ScheduleRecord, lastRun: ScheduleRun, onlyIfDue: boolean): Promise<void> {

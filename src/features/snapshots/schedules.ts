@@ -23,7 +23,7 @@ import { definedFields } from '../../s3/service/handler.ts';
 import { decodeToken, encodeToken } from '../../s3/service/listing/listing.ts';
 import { controls, requireOnAll, type SnapshotCaller } from './caller.ts';
 import { lockDaysOf, lockLimitMessage } from './locks.ts';
-import { isOverdue, lastRunOf, revokedIfOf } from './schedule-rules.ts';
+import { isOverdue, lastGivenUp, lastRunOf, revokedIfOf } from './schedule-rules.ts';
 import { namesIn, resolveScope } from './scope.ts';
 import type { SnapshotService } from './snapshot-parts.ts';
 
@@ -43,7 +43,7 @@ export async function putSchedule(
   caller: SnapshotCaller,
   request: PutRequest,
 ): Promise<Record<string, never>> {
-  const { schedules, catalog, historyProblem } = parts.snapshots;
+  const { schedules, catalog, historyProblem, exists } = parts.snapshots;
   const names = namesIn(request);
   await requireRunnable(parts, caller, names, request);
   const problem = historyProblem();
@@ -51,6 +51,7 @@ export async function putSchedule(
   const creator = await creatorOf(parts, caller);
   await changeSchedule(parts, caller, request.Name, (before) => {
     if (before === undefined) requireRoom(schedules.viewedAll(), caller.account);
+    const all = catalog.viewedAll();
     return definedFields<ScheduleRecord>({
       v: 1,
       account: caller.account,
@@ -62,7 +63,7 @@ export async function putSchedule(
       keepSeconds: request.KeepSeconds,
       lockSeconds: request.LockSeconds,
       creator,
-      after: before?.after ?? catalog.viewedAll().at(-1)?.number ?? 0,
+      after: before === undefined ? (all.at(-1)?.number ?? 0) : lastGivenUp(before, names, all, exists),
       // A schedule whose run took no snapshot is tried again at once.
       lastRun: before?.lastRun?.snapshot === undefined ? undefined : before.lastRun,
     });

@@ -17,6 +17,8 @@ export interface SnapshotParts {
   readonly allBuckets: () => Promise<readonly BucketRecord[]>;
   /** From the local view. A new bucket of the same name is another bucket. */
   readonly sourceOf: (covered: SnapshotBucket) => SourceRecord;
+  /** Likewise: whether that bucket has not been deleted. */
+  readonly exists: (covered: SnapshotBucket) => boolean;
 }
 
 export interface SnapshotService extends ServiceParts {

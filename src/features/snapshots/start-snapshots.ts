@@ -32,5 +32,6 @@ export function snapshotParts(metadata: MetadataPlane): SnapshotParts {
     historyProblem: () => metadata.history.problem(),
     allBuckets: async () => (await metadata.buckets.list()).map(({ record }) => record),
     sourceOf: (covered) => sourceIn(metadata, covered),
+    exists: (covered) => sourceIn(metadata, covered).deleted === undefined,
   };
 }

@@ -1,6 +1,7 @@
 // Checks a new snapshot against the limits in contracts/snapshots.ts.
 //
 // Tenants and the operator have separate allowances, so that no tenant can block the operator's schedule.
+// A few snapshots that remain only because of holds do not count, so that a restore does not block it either.
 
 import {
   BUCKET_SNAPSHOTS_MAX,
@@ -9,6 +10,7 @@ import {
   SNAPSHOTS_PER_BUCKET_MAX,
   type SnapshotRecord,
 } from '../../contracts/snapshots.ts';
+import { holdOf, SPARED_SNAPSHOTS_MAX } from '../../contracts/snapshot-holds.ts';
 import { sumOf } from '../../base/core/amounts.ts';
 import type { SnapshotCatalog } from '../view/snapshot-catalog.ts';
 
@@ -19,11 +21,16 @@ export function limitExceededBy(record: SnapshotRecord, catalog: SnapshotCatalog
     return `A snapshot covers at most ${BUCKETS_PER_SNAPSHOT_MAX} buckets, not ${buckets.length}. Take several snapshots.`;
   const isOwn = (other: SnapshotRecord): boolean =>
     other.operator === operator && (operator === true || other.account === account);
-  const full = buckets.find(({ id }) => catalog.of(id).filter(isOwn).length >= SNAPSHOTS_PER_BUCKET_MAX);
+  const spared = catalog.all().filter((other) => isOwn(other) && holdOf(other)?.limitMs !== undefined);
+  const uncounted = new Set(spared.slice(-SPARED_SNAPSHOTS_MAX));
+  const isCounted = (other: SnapshotRecord): boolean => !uncounted.has(other);
+  const full = buckets.find(
+    ({ id }) => catalog.of(id).filter(isOwn).filter(isCounted).length >= SNAPSHOTS_PER_BUCKET_MAX,
+  );
   if (full !== undefined)
     return `The bucket ${full.name} has ${SNAPSHOTS_PER_BUCKET_MAX} snapshots, which is the limit. Delete some of them first.`;
   // Deleted snapshots take memory until they are collected.
-  const stored = [record, ...catalog.all(), ...catalog.deleted()];
+  const stored = [record, ...catalog.all().filter(isCounted), ...catalog.deleted()];
   const countOf = (counts: (other: SnapshotRecord) => boolean): number =>
     sumOf(stored.filter(counts), (other) => other.buckets.length);
   if (operator !== true && countOf(isOwn) > BUCKET_SNAPSHOTS_PER_ACCOUNT_MAX)

@@ -63,14 +63,22 @@ test('a schedule runs, survives a restart, and keeps its snapshot when it is del
   const scope = ['--bucket', 'one', '--bucket', 'two'];
   expect((await snapshot('schedule', 'yearly', ...scope, '--every', '365d', '--keep', '2')).code).toBe(0);
   await until(async () => (await s3('ListSnapshotSchedules', {})).Schedules[0].LastSnapshot !== undefined);
+  const [{ LastSnapshot }] = (await s3('ListSnapshotSchedules', {})).Schedules;
+  await snapshot('restore', String(LastSnapshot), 'two', '--dry-run');
   await cluster.stop(1);
   await cluster.restart(1);
   const text = expect.stringMatching(/one two every 365d, keep 2\n {2}last run .*: snapshot \d+/);
   expect(await callers.operator('schedules')).toEqual({ code: 0, text });
+  const replace = ['schedule', 'yearly', '--bucket', 'two', '--every', '365d', '--keep', '2'];
+  expect((await snapshot(...replace)).text).toMatch(
+    /was: one two every 365d.*\n.*no more snapshots of one\./,
+  );
+  expect((await snapshot(...replace)).text).not.toContain('replaced');
   expect((await snapshot('unschedule', 'yearly')).code).toBe(0);
   const { Snapshots } = JSON.parse((await snapshot('list', '--bucket', 'two', '--json')).text);
   expect(Snapshots).toMatchObject([{ Schedule: 'yearly' }]);
   const number = String(Snapshots[0].Number);
+  expect((await snapshot('list', '--bucket', 'two')).text).toContain('held for a restore or fork until');
   expect([(await snapshot('delete', number)).code, (await snapshot('delete', number)).code]).toEqual([0, 3]);
 });
 

@@ -18,6 +18,7 @@ import { defaultSettings } from '../../../s3/service/buckets/operations.ts';
 import { requestedKmsKey } from '../../../s3/service/encryption/rules.ts';
 import type { SnapshotCaller } from '../caller.ts';
 import { noSuchSnapshot } from '../find-snapshot.ts';
+import { holdSnapshot } from '../holds.ts';
 import { openSource, requireReadable } from '../snapshot-source.ts';
 import { pageToken, positionIn } from './pages.ts';
 import { requireForkWrite } from './restore-permissions.ts';
@@ -41,13 +42,14 @@ export async function forkBucket(
 ): Promise<ReplyOf<'ForkBucket'>> {
   requireBucketName(request.Bucket);
   if (caller.call !== undefined) await requireAccount(parts, caller.call, 's3:CreateBucket', request.Bucket);
-  const { source } = await openSource(parts, caller, {
+  const { snapshot, source } = await openSource(parts, caller, {
     action: 's3:SnapshotFork',
     reference: request.Snapshot,
     bucketName: request.SourceBucket,
     prefix: '',
     listsLive: false,
   });
+  await holdSnapshot(parts, snapshot);
   const before = forkOf(await openBucket(parts, request, source), source);
   const wasComplete = before.progress.state === 'complete';
   if (!wasComplete)

@@ -26,6 +26,7 @@ import { eventCallerOf } from '../../../s3/service/event-caller.ts';
 import { fitting } from '../../../s3/service/listing/listing.ts';
 import type { SnapshotCaller } from '../caller.ts';
 import { findSnapshot, noSuchSnapshot } from '../find-snapshot.ts';
+import { holdSnapshot } from '../holds.ts';
 import type { SnapshotService } from '../snapshot-parts.ts';
 import { openSource } from '../snapshot-source.ts';
 import { pageToken, positionIn, splitGrowth, withGrowth } from './pages.ts';
@@ -51,7 +52,7 @@ export async function restoreSnapshot(
   request: Request,
   call: OperationCall,
 ): Promise<Reply> {
-  const restore = await authorizedRestore(parts, caller, request);
+  const restore = await openRestore(parts, caller, request);
   const { bucket, snapshot, undo, prefix, dryRun } = restore;
   const identity = JSON.stringify([bucket.id, snapshot, undo, prefix, dryRun]);
   const position = positionIn(request.ContinuationToken, identity);
@@ -98,7 +99,8 @@ export async function restoreSnapshot(
   return next === undefined ? reply : { ...reply, ContinuationToken: pageToken(identity, next) };
 }
 
-async function authorizedRestore(
+/** Authorizes the restore, and holds its snapshots. */
+async function openRestore(
   parts: SnapshotService,
   caller: SnapshotCaller,
   request: Request,
@@ -126,6 +128,9 @@ async function authorizedRestore(
       'undo-snapshot',
       undoName,
     );
+  // A dry run holds the snapshot too, because a restore waits for its confirmation after one.
+  await holdSnapshot(parts, snapshot);
+  if (undo !== undefined) await holdSnapshot(parts, undo);
   return { bucket, snapshot: snapshot.number, undo: undo?.number, prefix, dryRun };
 }
 

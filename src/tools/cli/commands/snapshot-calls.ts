@@ -17,13 +17,13 @@ interface SnapshotInput extends AccessInput, Pick<Context, 'environment'> {
 
 export function withSnapshotCalls(
   input: SnapshotInput,
-  use: (ask: AskSnapshots) => Promise<number>,
+  use: (ask: AskSnapshots, isOperator: boolean) => Promise<number>,
 ): Promise<number> {
   const { account, own = false } = input.flags;
   if (own && input.cluster !== undefined) throw misuse('--own uses your access key and takes no CLUSTER');
   if (own || (input.cluster === undefined && !hasClusterLogin(input))) {
     if (account !== undefined) throw misuse('--account is for operators; an access key has its own account');
-    return withTenantCalls(input.environment, use);
+    return withTenantCalls(input.environment, (ask) => use(ask, false));
   }
   if (account !== undefined && !ACCOUNT_ID_PATTERN.test(account))
     throw misuse('--account takes a name or 12 digits');
@@ -33,6 +33,6 @@ export function withSnapshotCalls(
       const replies = await calls.askAny('AdminSnapshots', { ...acting, [name]: request });
       // The reply has the member that the request had.
       return replies[name] as ReplyOf<typeof name>;
-    }),
+    }, true),
   );
 }

@@ -112,6 +112,7 @@ function linesOf(one: Snapshot): string[] {
     `owner ${one.Owner}`,
     ...(one.Schedule === undefined ? [] : [`schedule ${one.Schedule}`]),
     ...(one.LockedUntil === undefined ? [] : [`locked until ${one.LockedUntil}`]),
+    ...(one.HeldUntil === undefined ? [] : [`held for a restore or fork until ${one.HeldUntil}`]),
   ];
   const unlisted = one.BucketCount - one.Buckets.length;
   return [

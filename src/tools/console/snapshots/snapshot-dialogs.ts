@@ -55,7 +55,8 @@ function openLock(app: App, snapshot: Snapshot, onChange: () => void): void {
 
 async function remove(app: App, snapshot: Snapshot, onChange: () => void): Promise<void> {
   const buckets = countText(snapshot.BucketCount, 'bucket');
-  const text = `${snapshotTitle(snapshot)} has ${buckets}. Objects that only it holds will be permanently deleted.`;
+  const hold = snapshot.HeldUntil === undefined ? '' : ' A restore or fork that still reads it will fail.';
+  const text = `${snapshotTitle(snapshot)} has ${buckets}. Objects that only it holds will be permanently deleted.${hold}`;
   if (!(await ask({ title: 'Delete the snapshot?', text, action: 'Delete', isHarmful: true }))) return;
   await callSnapshots(app, 'DeleteSnapshot', { Snapshot: String(snapshot.Number) });
   note('The snapshot was deleted. Its space is reclaimed in the background.');

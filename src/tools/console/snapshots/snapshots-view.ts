@@ -68,9 +68,13 @@ async function snapshotTable(app: App, bucket: string | undefined, reload: () =>
   ]);
 }
 
-function originOf({ cluster }: App, { Owner: owner, Schedule: schedule }: Snapshot): string {
+function originOf(
+  { cluster }: App,
+  { Owner: owner, Schedule: schedule, HeldUntil: until }: Snapshot,
+): string {
   const whose = cluster === undefined || owner === 'operator' ? [] : [`account ${owner}`];
-  return [...whose, ...(schedule === undefined ? [] : [`schedule ${schedule}`])].join(', ');
+  const hold = until === undefined ? [] : [`held for a restore or fork until ${timeText(until)}`];
+  return [...whose, ...(schedule === undefined ? [] : [`schedule ${schedule}`]), ...hold].join(', ');
 }
 
 function bucketsText({ Buckets: buckets }: Snapshot): string {

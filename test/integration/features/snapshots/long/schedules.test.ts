@@ -113,12 +113,42 @@ test("the operator's limit applies to the locks of tenants, also to those of exi
   expect(await outcomeOf(service.operator()('LockSnapshot', lock))).toBe('ok');
 });
 
-test('the schedule of a key for one bucket still expires its snapshots after that bucket is replaced', async () => {
-  await put({ KeepCount: 1 }, tenant.key(policyWithScope('', { buckets: [tenant.a] })));
-  await run(0);
+const replaceBucket = async () => {
   for (const operation of ['DeleteBucket', 'CreateBucket']) await tenant.ask(operation, { Bucket: tenant.a });
-  await service.tick(HOUR_MS);
-  expect(await hours()).toEqual([1]);
+};
+const putFor = (...Buckets) => put({ Buckets, KeepCount: 1 });
+
+test.each(
+  Object.entries({
+    'its name is used for another bucket': ({ b }) => putFor(b),
+    'it is removed and added again': ({ a, b }) => putFor(b).then(() => putFor(a, b)),
+    'the schedule is deleted and created again': ({ ask, a }) =>
+      ask('DeleteSnapshotSchedule', { Name: 'hourly' }).then(() => putFor(a)),
+    'it is deleted and created again': () => putFor(tenant.a).then(replaceBucket),
+    'it is replaced, and the schedule then covers all buckets': () =>
+      replaceBucket().then(() => put({ AllBuckets: true, KeepCount: 1 })),
+    'release 0.8.0 has replaced the schedule': ({ account, b }) =>
+      service.nodes[0].snapshots.schedules.change(account, 'hourly', (before) => ({
+        ...before,
+        buckets: [b],
+        keepCount: 1,
+      })),
+  }),
+)('the snapshots of a bucket stay after %s', async (_, leave) => {
+  await put({ KeepCount: 30 });
+  await run(1);
+  await leave(tenant);
+  service.nowMs += HOUR_MS;
+  await run(2);
+  expect([await hours(), service.failures]).toEqual([[0, 1, 4], []]);
+});
+
+test('a replacement that keeps every bucket applies its retention to the earlier snapshots', async () => {
+  await put({ KeepCount: 30 });
+  await run(1);
+  await putFor(tenant.a, tenant.b);
+  await run(1);
+  expect(await hours()).toEqual([2]);
 });
 
 test('two nodes take one snapshot in each interval, and one after downtime', async () => {
@@ -170,13 +200,13 @@ test('a lock period delays retention', async () => {
   expect(await hours()).toEqual([2, 3, 4]);
 });
 
-test('retention by age keeps the newest snapshot, and a missing bucket is reported', async () => {
+test('retention by age keeps the snapshots of a deleted bucket, which is reported', async () => {
   await put({ KeepSeconds: 2.5 * 3600 });
   await run(3);
   expect(await hours()).toEqual([1, 2, 3]);
   await tenant.ask('DeleteBucket', { Bucket: tenant.a });
   await run(5);
-  expect(await hours()).toEqual([3]);
+  expect(await hours()).toEqual([1, 2, 3]);
   expect(await listed()).toMatchObject({
     ErrorCode: 'NoSuchBucket',
     ErrorMessage: expect.stringContaining(tenant.a),
@@ -207,7 +237,7 @@ test('retention keeps the last snapshot of a named bucket that the runs leave ou
   expect(await hours()).toEqual([1, 4]);
   await put({ Buckets: [tenant.b], KeepCount: 1 });
   await run(1);
-  expect(await hours()).toEqual([5]);
+  expect(await hours()).toEqual([1, 5]);
 });
 
 test('retention of all buckets keeps the last snapshot of a denied bucket, until that is deleted', async () => {
