@@ -4,7 +4,8 @@
 // request was measured at 240 µs of CPU with that replacement and 65 µs without.
 
 import type { Express } from 'express';
-import { IncomingMessage, ServerResponse } from 'node:http';
+import { IncomingMessage, type ServerResponse } from 'node:http';
+import { framedResponseClass } from './framed-response.ts';
 
 export interface MessageClasses {
   readonly IncomingMessage: typeof IncomingMessage;
@@ -16,12 +17,12 @@ export interface MessageClasses {
  */
 export function messageClassesOf(app: Express): MessageClasses {
   class ExpressRequest extends IncomingMessage {}
-  class ExpressResponse extends ServerResponse {}
+  const ExpressResponse = framedResponseClass();
   // What `app.handle` would set on each message; Express exposes both for exactly such extension.
   const prototypes = app as unknown as { request: object; response: object };
   Object.setPrototypeOf(ExpressRequest.prototype, prototypes.request);
   Object.setPrototypeOf(ExpressResponse.prototype, prototypes.response);
   prototypes.request = ExpressRequest.prototype;
   prototypes.response = ExpressResponse.prototype;
-  return { IncomingMessage: ExpressRequest, ServerResponse: ExpressResponse } as MessageClasses;
+  return { IncomingMessage: ExpressRequest, ServerResponse: ExpressResponse };
 }

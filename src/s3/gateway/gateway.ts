@@ -24,7 +24,7 @@ import type { PressureGauge } from '../../base/platform/pressure.ts';
 import type { Random } from '../../base/platform/random.ts';
 import type { SpanAttributes, Tracer } from '../../base/platform/tracer.ts';
 import { crossOriginHeadersOf, serviceCrossOriginHeaders, STS_CROSS_ORIGIN } from './cross-origin.ts';
-import { scheduleEarlyStatus } from './early-status.ts';
+import { EarlyStatus } from './early-status.ts';
 import { openGatedListener } from './gated-listener.ts';
 import { accessRecordOf, type AccessRecord } from './access-record.ts';
 import { CLIENT_CLOSED_STATUS } from '../../base/core/request-origin.ts';
@@ -325,7 +325,7 @@ export class RequestHandler {
         entry,
       });
       let reply: GatewayReply;
-      const earlyStatus = scheduleEarlyStatus(exchange, operation.name);
+      const earlyStatus = EarlyStatus.schedule(exchange, operation.name, body);
       try {
         reply = await operation.handle(gatewayRequest);
       } catch (error) {
@@ -337,6 +337,10 @@ export class RequestHandler {
           this.#metrics.received(body.receivedBytes);
           await body.return();
         }
+      }
+      if (earlyStatus?.isSent === true) {
+        earlyStatus.finish(reply);
+        return;
       }
       // The key or the presigned URL may have been revoked or have expired meanwhile.
       if (operation.longPoll === true) await this.#authenticate(request, target);
@@ -414,7 +418,7 @@ export class RequestHandler {
     entry.code = shown.code;
     this.#log(exchange, entry, shown, error);
     if (response.headersSent || response.destroyed) {
-      // What was sent so far must not look like a whole reply.
+      // The reply stays shorter than the length that it has stated.
       response.destroy();
       return;
     }

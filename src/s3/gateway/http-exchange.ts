@@ -30,8 +30,6 @@ export interface HttpExchange {
   readonly continued: () => boolean;
   /** Called with the bytes of the reply's body as they are handed to the socket. */
   readonly onSent: (bytes: number) => void;
-  /** Set once status 200 was sent ahead of the outcome (early-status.ts). */
-  hasEarlyStatus?: true;
   /** The CORS headers for the reply to a browser. Never rejects. */
   crossOrigin?: Promise<CrossOriginHeaders>;
 }

@@ -71,10 +71,12 @@ export async function sendError(exchange: HttpExchange, error: S3Error, resource
   );
 }
 
-/** Sends status 200 and the XML declaration, which no space may precede. */
-export function beginDocument(exchange: HttpExchange, headers: OutgoingHttpHeaders): void {
-  writeHead(exchange, 200, { ...headers, 'Content-Type': 'application/xml' }, false);
+/** Sends status 200 and the XML declaration, which no space may precede. `restBytes` have to follow. */
+export function beginDocument(exchange: HttpExchange, headers: OutgoingHttpHeaders, restBytes: number): void {
+  const content = { 'Content-Type': 'application/xml', 'Content-Length': XML_DECLARATION.length + restBytes };
+  writeHead(exchange, 200, { ...headers, ...content }, false);
   exchange.response.write(XML_DECLARATION);
+  exchange.onSent(XML_DECLARATION.length);
 }
 
 function errorDocument(exchange: HttpExchange, code: string, error: S3Error, resource: string): string {
@@ -95,10 +97,6 @@ function sendWhole(
 ): MaybePromise<void> {
   const { request, response } = exchange;
   const body = typeof xml === 'string' ? Buffer.from(xml) : xml;
-  if (exchange.hasEarlyStatus === true) {
-    endWith(exchange, body?.subarray(XML_DECLARATION.length));
-    return undefined;
-  }
   describeBody(headers, status, body);
   const unread = unreadBodyOf(request, exchange.continued());
   const gaveUp = headers['Connection'] === 'close';

@@ -31,10 +31,15 @@ export interface WaitingListenerOptions {
 /** Answers health checks. Every other request gets 503, which clients retry. */
 export function answerWhileWaiting(request: IncomingMessage, response: ServerResponse, reason: string): void {
   const probe = minioProbeOf(request) ?? request.url ?? '';
-  const headers = { 'Content-Type': 'text/plain', Connection: 'close' };
-  if (probe === '/-/healthz' || probe === MINIO_PROBES.live) response.writeHead(200, headers).end('ok\n');
-  else if (probe.startsWith('/-/readyz')) response.writeHead(503, headers).end(`${reason}\n`);
+  if (probe === '/-/healthz' || probe === MINIO_PROBES.live) sendLine(response, 200, 'ok');
+  else if (probe.startsWith('/-/readyz')) sendLine(response, 503, reason);
   else refuseAsWaiting(response);
+}
+
+function sendLine(response: ServerResponse, status: number, line: string): void {
+  const body = Buffer.from(`${line}\n`);
+  const headers = { 'Content-Type': 'text/plain', 'Content-Length': body.length, Connection: 'close' };
+  response.writeHead(status, headers).end(body);
 }
 
 /** Resolves with the function that closes the listener. */
