@@ -8,8 +8,8 @@ import { readMappedFile } from '../../../base/platform/mapped-file.ts';
 import { INDEX_DIRECTORY } from '../store-directory.ts';
 
 /**
- * If the disk fails to read a part, this resolves with a clause that names the file. It reads nothing of an
- * index that is larger than `bytesMax`, and ends early once `isWanted` is false.
+ * If the disk fails to read a page in use, this resolves with a clause that names the file. It reads nothing
+ * of an index that is larger than `bytesMax`, and ends early once `isWanted` is false.
  */
 export async function readIndex(
   files: Files,
@@ -22,7 +22,7 @@ export async function readIndex(
   try {
     const sizeBytes = await file.sizeBytes();
     if (sizeBytes > bytesMax) return undefined;
-    return await readMappedFile(file, sizeBytes, { isWanted }).then(
+    return await readMappedFile(file, sizeBytes, { isWanted, skipsFreePages: true }).then(
       () => undefined,
       (error: unknown) => {
         if (!isDeviceError(error)) throw error;

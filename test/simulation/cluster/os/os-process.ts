@@ -67,7 +67,12 @@ export class OsProcess extends SimProcess {
     super.run(() => {
       this.events += 1;
       this.onEvent?.();
-      action();
+      try {
+        action();
+      } catch (error) {
+        // The signal has ended the process in the middle of this event.
+        if (this.exited?.signal !== 'SIGBUS') throw error;
+      }
     });
   }
 

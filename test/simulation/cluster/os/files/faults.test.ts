@@ -4,6 +4,7 @@ import { causeOfCommit } from '../../../../../src/base/platform/lmdb-commit.ts';
 import { BINARY, fileBench, LMDB_OPTIONS } from './bench.ts';
 import { fileHolesOf } from './file-holes.ts';
 import { readTables } from './lmdb-file.ts';
+import { areInFreePages } from './lmdb-pages.ts';
 import type { lmdbOf } from './lmdb.ts';
 
 const SEEDS = Array.from({ length: 40 }, (_, seed) => seed);
@@ -118,6 +119,26 @@ describe('files', () => {
     expect(fs.readdirSync('/mnt/disk')).toEqual([]);
   });
 
+  test('a bad sector shortens or fails the reads of its page, until the whole page is written', () => {
+    const { machine, files, start } = fileBench(1);
+    files.writeFile('/old', Buffer.alloc(12 * KIB, 1));
+    files.diskAt('/old').failPages('/old', [1]);
+    const before = start().fs;
+    before.renameSync('/old', '/file');
+    before.fsyncSync(before.openSync('/', 'r'));
+    machine.cutPower();
+    machine.boot();
+    const { fs } = start();
+    const descriptor = fs.openSync('/file', 'r+');
+    const readAt = (at: number) => fs.readSync(descriptor, Buffer.alloc(12 * KIB), 0, 12 * KIB, at);
+    expect([readAt(0), readAt(8 * KIB)]).toEqual([4 * KIB, 4 * KIB]);
+    expect(() => readAt(5 * KIB)).toThrow(failing('EIO'));
+    expect(() => fs.readFileSync('/file')).toThrow(failing('EIO'));
+    expect(() => fs.writeSync(descriptor, Buffer.alloc(KIB), 0, KIB, 4 * KIB)).toThrow(failing('EIO'));
+    fs.writeSync(descriptor, Buffer.alloc(4 * KIB), 0, 4 * KIB, 4 * KIB);
+    expect(readAt(0)).toBe(12 * KIB);
+  });
+
   test('a restored tree has the old bytes and modification times in new inodes', async () => {
     const { files, start, runFor } = fileBench(1);
     const { fs } = start();
@@ -223,6 +244,33 @@ describe('LMDB', () => {
     for (const number of [5, 6, 7]) await finish(commit(number));
     files.writeFile('/image', Buffer.concat([metaPages, files.readFile(PATH).subarray(8 * KIB)]));
     expect(storedNumber(files, '/image')).toBe(4);
+  });
+
+  test('a bad sector fails the opening in a meta page, ends the process in a used one, and else does no harm', async () => {
+    const { files, start, finish } = fileBench(1);
+    const disk = files.mount('/disk');
+    const { root, commit } = counter(start().lmdb);
+    for (const number of [1, 2, 3]) await finish(commit(number));
+    await finish(root.close());
+    const outcomeWith = async (page: number) => {
+      const { process, lmdb, fs } = start();
+      const descriptor = fs.openSync(PATH, 'r');
+      const pread = async (into, at) => fs.readSync(descriptor, into, 0, into.length, at);
+      disk.endReadErrors();
+      disk.failPages(PATH, [page]);
+      const isFree = await areInFreePages({ pread }, [page * 4 * KIB]);
+      try {
+        const table = lmdb.open({ path: PATH, ...LMDB_OPTIONS }).openDB({ name: 'rows', ...BINARY });
+        return `${isFree} ${[...table.getKeys()].length}`;
+      } catch (error) {
+        return `${isFree} ${process.exited?.signal ?? error.code}`;
+      }
+    };
+    const outcomes: string[] = [];
+    for (let page = 0; page < files.readFile(PATH).length / (4 * KIB); page += 1)
+      outcomes.push(await outcomeWith(page));
+    expect(outcomes.slice(0, 2)).toEqual(['false 5', 'false 5']);
+    expect(new Set(outcomes.slice(2))).toEqual(new Set(['false SIGBUS', `true ${KEYS}`]));
   });
 
   test('a failed sync fails the commit, and a later commit is durable', async () => {

@@ -116,6 +116,9 @@ export class Environment {
     this.#forget = process.onExit(() => this.#release());
     try {
       if (this.#node.live.sizeBytes === 0) this.#initialize();
+      // LMDB reads the meta pages with system calls before it maps the file.
+      if (this.#file.firstUnreadable(0, META_PAGES * PAGE_BYTES) !== undefined)
+        throw fileError('EIO', { syscall: 'read' });
       this.snapshot();
     } catch (error) {
       this.#release();
@@ -128,10 +131,18 @@ export class Environment {
     if (this.#isClosed) throw new Error('Can not read from a closed database');
     const file = this.#file;
     const version = file.isPresent ? file.disk.inodeOf(this.#node).version : -1;
+    this.#access(0, META_PAGES);
     if (this.#latest?.version !== version)
-      this.#latest = { version, snapshot: new Snapshot(this.#node.live) };
+      this.#latest = { version, snapshot: new Snapshot(this.#node.live, this.#access) };
     return this.#latest.snapshot;
   }
+
+  /** In a memory map, a bad sector ends the process. The error only unwinds the stack. */
+  readonly #access = (first: number, count: number): void => {
+    if (this.#file.firstUnreadable(first * PAGE_BYTES, (first + count) * PAGE_BYTES) === undefined) return;
+    this.#process.signal('SIGBUS');
+    throw new Error('the process has ended with SIGBUS');
+  };
 
   reader(transaction?: ReadTransaction): Reader {
     if (transaction?.isDone === true) throw new Error('Can not use a read transaction that is already done');

@@ -132,14 +132,22 @@ function valueIn(rows: readonly Row[], text: string): Buffer | undefined {
 export class Snapshot {
   readonly meta: Meta;
   readonly #content: Content;
+  readonly #onAccess: ((first: number, count: number) => void) | undefined;
 
-  constructor(content: Content) {
+  /** `onAccess` is called before pages are read through the memory map. */
+  constructor(content: Content, onAccess?: (first: number, count: number) => void) {
+    this.#onAccess = onAccess;
     const [first, second] = [decodeMeta(content.page(0)), decodeMeta(content.page(1))];
     this.meta = first.transaction >= second.transaction ? first : second;
     this.#content = content.copy();
   }
 
   node(level: Level, pointer: Buffer): readonly Row[] {
+    this.#onAccess?.(...pagesOf(pointer));
+    return this.#rowsOf(level, pointer);
+  }
+
+  #rowsOf(level: Level, pointer: Buffer): readonly Row[] {
     const [first, count] = pagesOf(pointer);
     if (count === 0 && first === 0) return [];
     const page = this.#content.page(first);
@@ -186,7 +194,7 @@ export class Snapshot {
     }
   }
 
-  /** Marks the pages that this snapshot needs. */
+  /** Marks the pages that this snapshot needs. LMDB has a list of free pages for that, so it is no access. */
   markPages(used: Uint8Array): void {
     const mark = (pointer: Buffer): void => {
       const [first, count] = pagesOf(pointer);
@@ -194,9 +202,9 @@ export class Snapshot {
       else used.fill(1, first, first + count);
     };
     mark(this.meta.root);
-    for (const table of this.tables()) {
+    for (const table of this.#rowsOf('root', this.meta.root)) {
       mark(table.value);
-      for (const leaf of this.node('table', table.value)) mark(leaf.value);
+      for (const leaf of this.#rowsOf('table', table.value)) mark(leaf.value);
     }
   }
 }

@@ -26,6 +26,8 @@ export interface Inode {
   version: number;
   /** The offsets of the bytes in which the test has flipped a bit. */
   flippedAt?: readonly number[];
+  /** The pages with a bad sector. They are not in the page cache either. */
+  unreadablePages?: Set<number> | undefined;
 }
 
 export interface DiskHost {
@@ -150,12 +152,23 @@ export class MachineDisk {
     for (const action of waiting) action();
   }
 
-  /** Ends every fault but an unmount. */
+  /** Ends every fault but an unmount and bad sectors. */
   endFaults(): void {
     this.failWrites = this.failAll = this.isReadOnly = false;
     this.slowness = 1;
     this.free();
     this.resume();
+  }
+
+  /** Gives pages of the file at the machine's `path` a bad sector. It follows the file through renames. */
+  failPages(path: string, pages: readonly number[]): void {
+    const inode = this.inodeOf(this.medium.file(this.innerPath(path)));
+    inode.unreadablePages = new Set([...(inode.unreadablePages ?? []), ...pages]);
+  }
+
+  /** The bad sectors return their bytes again. */
+  endReadErrors(): void {
+    for (const inode of this.#inodes.values()) inode.unreadablePages = undefined;
   }
 
   /** Inverts a synced bit of the file at the machine's `path`. Returns its byte's offset, if it has one. */

@@ -1,6 +1,7 @@
 // What a descriptor refers to: a file or directory of a disk, a generated file, or the output of a process.
 
 import { constants } from 'node:fs';
+import { PAGE_BYTES } from '../../../content.ts';
 import type { FileNode, SimulatedDisk } from '../../../disk.ts';
 import { fileError, notImplemented } from './errors.ts';
 import type { Entry, MachineDisk } from './machine-disk.ts';
@@ -51,8 +52,12 @@ export class DiskFile implements OpenFile {
     return this.#medium === this.disk.medium;
   }
 
+  /** As on Linux, a read returns the bytes before a bad sector, and fails only if there are none. */
   read(into: Uint8Array, position?: number): number {
-    const count = this.#file('read', 'read').live.read(into, position ?? this.#offset);
+    const [{ live }, at] = [this.#file('read', 'read'), position ?? this.#offset];
+    const badAt = this.firstUnreadable(at, Math.min(at + into.length, live.sizeBytes));
+    if (badAt === at) throw this.#badSector('read');
+    const count = live.read(badAt === undefined ? into : into.subarray(0, badAt - at), at);
     if (position === undefined) this.#offset += count;
     return count;
   }
@@ -60,8 +65,17 @@ export class DiskFile implements OpenFile {
   readRest(): Buffer {
     const { sizeBytes } = this.#file('read', 'read').live;
     const bytes = Buffer.allocUnsafe(Math.max(0, sizeBytes - this.#offset));
-    this.read(bytes);
+    for (let done = this.read(bytes); done < bytes.length;) done += this.read(bytes.subarray(done));
     return bytes;
+  }
+
+  /** The first position from `start` up to `end` that lies in a page with a bad sector. */
+  firstUnreadable(start: number, end: number): number | undefined {
+    const pages = this.#unreadablePages;
+    if (pages === undefined) return undefined;
+    for (let at = start; at < end; at += PAGE_BYTES - (at % PAGE_BYTES))
+      if (pages.has(Math.floor(at / PAGE_BYTES))) return at;
+    return undefined;
   }
 
   write(bytes: Uint8Array, position?: number): number {
@@ -70,6 +84,7 @@ export class DiskFile implements OpenFile {
     const at = (this.#flags & O_APPEND) === 0 ? (position ?? this.#offset) : file.live.sizeBytes;
     const count = Math.min(bytes.length, this.#sizeLimit(file) - at);
     if (count <= 0) throw fileError('ENOSPC', { syscall: 'write' });
+    this.#overwrite('write', at, at + count);
     this.#medium.write(file, bytes.subarray(0, count), at);
     this.disk.modified(file, this.#caller.nowMs());
     if (position === undefined) this.#offset = at + count;
@@ -80,6 +95,7 @@ export class DiskFile implements OpenFile {
   truncate(sizeBytes: number): void {
     const file = this.#file('change', 'ftruncate');
     if (sizeBytes > this.#sizeLimit(file)) throw fileError('ENOSPC', { syscall: 'ftruncate' });
+    this.#overwrite('ftruncate', sizeBytes, Infinity);
     if (sizeBytes !== file.live.sizeBytes) this.#medium.resize(file, sizeBytes);
     this.disk.modified(file, this.#caller.nowMs());
   }
@@ -88,6 +104,7 @@ export class DiskFile implements OpenFile {
     const file = this.#file('change', 'fallocate');
     if (lengthBytes <= 0) throw fileError('EINVAL', { syscall: 'fallocate' });
     if (!this.disk.hasHoles) throw fileError('ENOTSUP', { syscall: 'fallocate' });
+    this.#overwrite('fallocate', position, position + lengthBytes);
     this.#medium.punch(file, position, lengthBytes);
     this.disk.modified(file, this.#caller.nowMs());
   }
@@ -120,6 +137,27 @@ export class DiskFile implements OpenFile {
 
   close(): void {
     if (this.isPresent) this.disk.countDescriptors(this.node, -1);
+  }
+
+  get #unreadablePages(): Set<number> | undefined {
+    return this.isPresent && this.#caller.meetsFaults
+      ? this.disk.inodeOf(this.node).unreadablePages
+      : undefined;
+  }
+
+  /** A page that is replaced as a whole loses its bad sector. To change a part, the kernel must read the rest. */
+  #overwrite(syscall: string, start: number, end: number): void {
+    const pages = this.#unreadablePages;
+    for (const page of pages ?? []) {
+      const [from, to] = [page * PAGE_BYTES, (page + 1) * PAGE_BYTES];
+      if (start <= from && to <= end) pages!.delete(page);
+      else if (start < to && from < end) throw this.#badSector(syscall);
+    }
+  }
+
+  #badSector(syscall: string): Error {
+    this.disk.hasFailedCall = true;
+    return fileError('EIO', { syscall });
   }
 
   #sizeLimit(file: FileNode): number {

@@ -1,7 +1,7 @@
 // Bundles the programs from their sources, and runs them in simulated processes.
 
 import { readFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { basename, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Script } from 'node:vm';
 import { build, stop, type Plugin } from 'esbuild';
@@ -17,10 +17,14 @@ export const INSTALLED_AT = '/usr/lib/predastore';
 /** Stack traces name the lines of this file. */
 const BUNDLE_FILE = join(ROOT, '.cache/simulation/programs.cjs');
 
-const SIMULATED_HOLES: Plugin = {
-  name: 'holes',
+/** These modules of src/base/platform/ need the native core, or the file format of the real LMDB. */
+const SIMULATED_MODULES: Plugin = {
+  name: 'simulated modules',
   setup: (builder) =>
-    builder.onResolve({ filter: /\/file-holes\.ts$/ }, () => ({ path: 'file-holes', external: true })),
+    builder.onResolve({ filter: /\/(file-holes|lmdb-pages)\.ts$/ }, ({ path }) => ({
+      path: basename(path, '.ts'),
+      external: true,
+    })),
 };
 
 /** Replaces a text that occurs exactly once in a source file. The path is relative to the repository. */
@@ -48,7 +52,7 @@ async function buildBundle(entry: string, edits: readonly SourceEdit[]): Promise
     ...{ platform: 'node', format: 'cjs', target: 'node20', supported: { 'dynamic-import': false } },
     external: [...EXTERNAL_PACKAGES, '@opentelemetry/*'],
     define: { 'import.meta.url': `"file://${INSTALLED_AT}/dist/src/base/platform/version.js"` },
-    plugins: [SIMULATED_HOLES, editing(edits)],
+    plugins: [SIMULATED_MODULES, editing(edits)],
   });
   // Without an argument, the constructor reads the real clock and not `Date.now`.
   const code = await withVariablesPerProcess(

@@ -7,6 +7,7 @@ import { Transform } from 'node:stream';
 import zlib from 'node:zlib';
 import * as nist from '@noble/curves/nist.js';
 import { fileHolesOf } from '../files/file-holes.ts';
+import { areInFreePages } from '../files/lmdb-pages.ts';
 import { lmdbOf } from '../files/lmdb.ts';
 import { nodeFsOf } from '../files/node-fs.ts';
 import type { OsProcess } from '../os-process.ts';
@@ -126,6 +127,7 @@ export function requireOf(own: OsProcess, processObject: object): (name: string)
   const modules = {
     ...SHARED,
     ...{ fs, 'fs/promises': fs.promises, lmdb: lmdbOf(own), 'file-holes': fileHolesOf(fs) },
+    'lmdb-pages': { areInFreePages },
     ...{ process: processObject, child_process: childProcessOf(own), os: osOf(own) },
   };
   return (name) => {

@@ -77,7 +77,12 @@ export function childProcessOf(parent: OsProcess): object {
       output: (text, stream) => (output[stream] += text),
     })
       .once('error', (error) => done(error, output))
-      .once('exit', (code) => done(code === 0 ? null : new Error(`Command failed: ${program}`), output));
+      .once('exit', (code, signal) =>
+        done(
+          code === 0 ? null : Object.assign(new Error(`Command failed: ${program}`), { code, signal }),
+          output,
+        ),
+      );
   };
   const execFile = (program: string, args: string[], ...rest) =>
     run(program, args, (error, { stdout, stderr }) => rest.at(-1)(error, stdout, stderr));
