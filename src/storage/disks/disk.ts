@@ -9,8 +9,8 @@
 //   1. The store is handed out only while the disk is ok or read-only. Its index is memory-mapped, so a
 //      lookup on a hung disk could block the event loop, and one on a dead disk could end the process.
 //   2. Every call that passed through `guard` is rejected when the disk hangs or fails.
-//   3. A single error fails no disk. It starts a probe, and the probe decides. A part of the index that
-//      cannot be read in two tries does fail the disk, until the index is rebuilt.
+//   3. A single error fails no disk. It starts a probe, and the probe decides. A used page of the index
+//      that cannot be read in two tries does fail the disk, until it can be read or the index is rebuilt.
 //   4. Time counts towards a hang only while the event loop and the thread pool make progress, so a paused or
 //      overloaded process does not fail its disks.
 //   5. `use` and `lookUp` do not touch the index of a stalled disk, long before that disk counts as hung.
@@ -407,7 +407,8 @@ export class Disk {
     this.#isFirstOpening = false;
     let rebuildIsLong: Timer | undefined;
     const onRebuild = (problem: string): void => {
-      if (this.#parts.isAlone()) return;
+      // The last try may have found that only the operator can rebuild this index, and its remedy must stay.
+      if (this.#parts.isAlone() || this.#problem?.startsWith(problem) === true) return;
       const fail = (): void => this.#become('failed', this.#rebuildNotice(problem));
       rebuildIsLong = clock.after(REBUILD_WAIT_TICKS * this.#parts.tickMs, fail);
     };

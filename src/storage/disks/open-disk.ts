@@ -4,6 +4,7 @@
 //   1. Nothing is written to a directory that lacks the expected store, unless the caller has decided that it
 //      is a new disk.
 //   2. An index is not mapped while the disk fails to read it, because a lookup could end the process.
+//   3. A read error may pass, so it costs no shard: only an index with every row replaces an unreadable one.
 
 import { isDeepStrictEqual } from 'node:util';
 import { isDeviceError, isPredastoreError, messageOf } from '../../base/core/errors.ts';
@@ -46,7 +47,7 @@ export type OpenOutcome =
   | OpenedDisk
   /** The disk is not there, or something else is in its place. */
   | { readonly kind: 'missing'; readonly problem: string }
-  /** The disk takes no writes, and its store cannot be opened without them. */
+  /** The store cannot be opened without writes, which the disk refuses, or without losing shards. */
   | { readonly kind: 'unusable'; readonly problem: string };
 
 export async function openDisk(plan: OpenPlan): Promise<OpenOutcome> {
@@ -80,7 +81,7 @@ async function openReadOnly({ isNew, options }: OpenPlan, problem: string): Prom
   }
 }
 
-async function openWritable(plan: OpenPlan, unreadable?: string): Promise<OpenedDisk> {
+async function openWritable(plan: OpenPlan, unreadable?: string): Promise<OpenOutcome> {
   const { files, directory, clock, logger } = plan.options;
   const reserve = new SpaceReserve({
     files,
@@ -94,7 +95,8 @@ async function openWritable(plan: OpenPlan, unreadable?: string): Promise<Opened
   await requireStartupSpace(files, [directory]);
   // A new disk is labelled first, so that it can be added again if its creation is interrupted.
   if (plan.isNew) await label(plan);
-  if (unreadable !== undefined) await replaceUnreadable(plan, unreadable);
+  const problem = unreadable === undefined ? undefined : await replaceUnreadable(plan, unreadable);
+  if (problem !== undefined) return { kind: 'unusable', problem };
   const store = await openOrRebuild(plan.options);
   await label(plan).catch((error: unknown) =>
     logger.warn('the label of a disk cannot be written', { reason: messageOf(error) }),
@@ -138,24 +140,31 @@ async function openOrRebuild(options: OpenPlan['options']): Promise<DiskStore> {
 }
 
 /**
- * A rebuilt index lacks the shards whose sidecar rows are damaged, so it replaces only an index that still
- * cannot be read after the disk has returned every sidecar.
+ * A rebuilt index replaces only one that still cannot be read. It lacks the shards whose sidecar rows are
+ * damaged, and only the operator may give those up. Returns the problem and its remedy in that case.
  */
-function replaceUnreadable({ options, onRebuild, signal }: OpenPlan, problem: string): Promise<void> {
-  onRebuild(problem);
-  const isStillNeeded = async (): Promise<boolean> =>
-    (await readIndex(options.files, options.directory)) !== undefined;
-  return rebuild({ ...options, isStillNeeded, signal }, 'cannot be read', problem);
+async function replaceUnreadable(plan: OpenPlan, cause: string): Promise<string | undefined> {
+  const { entry, options, signal } = plan;
+  plan.onRebuild(cause);
+  let problem: string | undefined;
+  const mayReplace = async (hasEveryRow: boolean): Promise<boolean> => {
+    const unreadable = await readIndex(options.files, options.directory);
+    if (unreadable === undefined) options.logger.warn('the index can be read again, and is kept');
+    else if (!hasEveryRow)
+      problem = `${unreadable}. The node keeps this index and tries it again, because a sidecar is damaged and a rebuilt index may lack shards. If the error persists, stop the node, run \`s3d rebuild-index --disk ${entry.id}\`, and start it.`;
+    return unreadable !== undefined && hasEveryRow;
+  };
+  await rebuild({ ...options, mayReplace, signal }, 'cannot be read', cause);
+  return problem;
 }
 
 async function rebuild(
-  options: OpenPlan['options'] & Pick<RebuildOptions, 'isStillNeeded' | 'signal'>,
+  options: OpenPlan['options'] & Pick<RebuildOptions, 'mayReplace' | 'signal'>,
   state: string,
   cause: string,
 ): Promise<void> {
   const { logger } = options;
   logger.error(`the index of the shards ${state}: rebuilding it from the sidecars`, { cause });
   const report = await rebuildIndex({ openIndexTables: openLmdbTables, ...options });
-  if (report.isDiscarded === true) logger.warn('the index can be read again, and is kept');
-  else logger.warn('the index was rebuilt', { ...report });
+  if (report.isDiscarded !== true) logger.warn('the index was rebuilt', { ...report });
 }

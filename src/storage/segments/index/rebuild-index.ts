@@ -34,8 +34,11 @@ export interface RebuildOptions extends InspectionOptions {
    * damaged LMDB file can crash the process.
    */
   readonly compare?: boolean;
-  /** Asked when the new index is complete. If the answer is false, the old index stays. */
-  readonly isStillNeeded?: () => Promise<boolean>;
+  /**
+   * Asked when the new index is written. If the answer is false, the old index stays. `hasEveryRow` is false
+   * if a sidecar is missing or damaged, so that the old index may have shards that the new one lacks.
+   */
+  readonly mayReplace?: (hasEveryRow: boolean) => Promise<boolean>;
   /** After it has fired, the rebuild renames and removes nothing. */
   readonly signal?: AbortSignal;
 }
@@ -51,7 +54,7 @@ export interface RebuildReport {
   /** The new path of the old index. */
   readonly oldIndex: string | undefined;
   readonly comparison?: IndexComparison;
-  /** The new index was not needed. */
+  /** `mayReplace` has refused the new index. */
   readonly isDiscarded?: true;
 }
 
@@ -93,9 +96,9 @@ export async function rebuildIndex(options: RebuildOptions): Promise<RebuildRepo
       shards: counted.reduce((sum, { liveShards }) => sum + liveShards, 0),
       liveBytes: counted.reduce((sum, { liveBytes }) => sum + liveBytes, 0),
     };
-    const isNeeded = await options.isStillNeeded?.();
+    const mayReplace = await options.mayReplace?.(builder.hasEveryRow);
     options.signal?.throwIfAborted();
-    if (isNeeded === false) {
+    if (mayReplace === false) {
       await onDisk('removing the new index', prepare(files, working));
       return { ...report, oldIndex: undefined, isDiscarded: true };
     }
@@ -120,6 +123,7 @@ async function advanceState(state: StateFile, { highestSegment, highestShard }: 
 class IndexBuilder {
   highestSegment = 0;
   highestShard = 0;
+  hasEveryRow = true;
   readonly report = { segments: 0, supersededRows: 0, damagedBytes: 0 };
   readonly #options: RebuildOptions;
   readonly #keys: KeyRing;
@@ -151,6 +155,7 @@ class IndexBuilder {
     this.highestSegment = segment;
     const batch: IndexEntry[] = [];
     for await (const item of committedEntries(source, segment)) {
+      this.hasEveryRow &&= item.kind === 'entry';
       if (item.kind === 'no sidecar')
         logger.error('a segment has no sidecar: its shards cannot be found', { segment });
       else if (item.kind === 'damage') this.report.damagedBytes += item.bytes;

@@ -329,17 +329,34 @@ test.each([1, 2])(
 test('an index is kept if its errors pass, because a rebuild would lose the shards of a missing sidecar', async () => {
   await node.start();
   await Promise.all(KEYS.map((key) => store(node.store, key, 300_000)));
-  let errors = 2;
   await node.restart(async () => {
     const segments = join(node.path(1), 'segments');
     for (const name of await readdir(segments)) if (name.endsWith('.idx')) await rm(join(segments, name));
+    await breakIndex(1);
+  });
+  const problem = expect.stringContaining(
+    'If the error persists, stop the node, run `s3d rebuild-index --disk 1`',
+  );
+  expect(node.status.disks).toMatchObject([{ state: 'failed', problem }]);
+  node.heal(1);
+  await node.untilStates('active');
+  expect(wasRebuilt(1)).toBe(false);
+  for (const key of KEYS) expect(await load(node.store, key)).toEqual(bytesOf(key, 300_000));
+});
+
+test('an index is kept if its errors pass during the rebuild', async () => {
+  await node.start();
+  await Promise.all(KEYS.map((key) => store(node.store, key, 300)));
+  let isFailing = true;
+  await node.restart(async () => {
     node.hooks.set(node.path(1), (operation, path) => {
-      if (operation === 'pread' && path.endsWith('index/data.mdb') && errors-- > 0) throw systemError('EIO');
+      if (path.includes('index.rebuild')) isFailing = false;
+      if (isFailing && operation === 'pread' && path.endsWith('index/data.mdb')) throw systemError('EIO');
       return undefined;
     });
   });
-  expect([errors < 0, wasRebuilt(1)]).toEqual([true, false]);
-  for (const key of KEYS) expect(await load(node.store, key)).toEqual(bytesOf(key, 300_000));
+  expect([isFailing, wasRebuilt(1), node.states]).toEqual([false, false, ['active']]);
+  await expectReadable(KEYS);
 });
 
 test('a large index is searched for bad sectors only after a crash, even if a command ran since', async () => {
