@@ -14,8 +14,11 @@ export const VERSION_4 = 4;
 /** Releases 0.4.0 and 0.5.0 refuse such a cluster, so nodes may write what those would misread. */
 export const VERSION_5 = 5;
 
+/** Releases 0.6.0 to 0.8.0 refuse such a cluster, so nodes may write what those would ignore. */
+export const VERSION_6 = 6;
+
 /** The highest version that this release supports, and gives to the clusters that it finalizes. */
-export const CLUSTER_VERSION = 5;
+export const CLUSTER_VERSION = VERSION_6;
 
 /**
  * What a node of version 3 announces in its member record. Release 0.3.0 turns a feature off while a member

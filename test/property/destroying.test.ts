@@ -72,7 +72,7 @@ async function attempt(bench, chance, Key, hasLock) {
 
 async function runHistory(seed) {
   const chance = new SeededChance(seed);
-  const [hasLock, clusterVersion] = [chance.chance(0.5), chance.pick([0, 4, 5, 5])];
+  const [hasLock, clusterVersion] = [chance.chance(0.5), chance.pick([0, 4, 5, 6])];
   const bench = await new DestroyingBench().start({ hasLock, clusterVersion });
   const rulesAt = clusterVersion >= 4 ? chance.pick([0, STEPS / 2]) : 0;
   const observer = new Observer();

@@ -2,7 +2,7 @@
 //
 // Invariant: only the answer of a running node counts. A stopped node may have been given another release.
 
-import { CLUSTER_VERSION, VERSION_4 } from '../../contracts/cluster-version.ts';
+import { CLUSTER_VERSION, VERSION_4, VERSION_5 } from '../../contracts/cluster-version.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { ROLE_KEY_SECONDS } from '../../contracts/roles.ts';
 import { nodeId, type NodeId } from '../../base/core/ids.ts';
@@ -89,9 +89,10 @@ export function upgradeStateOf(nodes: readonly NodeRelease[]): UpgradeState {
 }
 
 function wayBack(storedVersion: number): string {
-  return storedVersion >= VERSION_4
-    ? 'Until then any node can go back to release 0.4.0 or a later one.'
-    : `Until then any node can go back to release 0.3.0 or a later one. ${ROLE_KEYS}`;
+  const backTo = (release: string): string =>
+    `Until then any node can go back to release ${release} or a later one.`;
+  if (storedVersion >= VERSION_5) return backTo('0.6.0');
+  return storedVersion >= VERSION_4 ? backTo('0.4.0') : `${backTo('0.3.0')} ${ROLE_KEYS}`;
 }
 
 /** Why the upgrade cannot be finalized, with the remedy; undefined if it can, or if it is finalized. */

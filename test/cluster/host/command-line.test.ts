@@ -73,8 +73,8 @@ test('status begins with the verdict, and with --verbose shows capacity and wher
 }, 60_000);
 
 test.each([
-  ['upgrade', { state: 'finalized', cluster_version: 5, nodes: [{ node: 1, ...RUNNING_RELEASE }] }],
-  ['upgrade finalize', { cluster_version: 5, changed: false }],
+  ['upgrade', { state: 'finalized', cluster_version: 6, nodes: [{ node: 1, ...RUNNING_RELEASE }] }],
+  ['upgrade finalize', { cluster_version: 6, changed: false }],
   ['node', { nodes: [{ node: 1, ...RUNNING_RELEASE }] }],
   ['repair', { nodes: [{ node: 1, repair: { sweep_lost: 0 } }] }],
   ['scrub start', { nodes: [{ node: 1, scrub: { damaged: 0 } }] }],

@@ -54,7 +54,7 @@ test('a new cluster is finalized when it opens, and its backups hold the version
   const snapshot = await opened.plane.snapshot();
   const record = [...snapshot.records()].find(({ subject }) => subject === VERSION_SUBJECT);
   snapshot.close();
-  expect(record?.payload).toEqual(readFileSync('test/golden/upgrade/version-v1-5.json'));
+  expect(record?.payload).toEqual(readFileSync('test/golden/upgrade/version-v1-6.json'));
 });
 
 test('the version of an upgraded cluster has the time of its finalization', () => {
@@ -109,30 +109,34 @@ test('finalizing tells the listeners, can be repeated, and survives a restore', 
 });
 
 test.each([
-  ['version-v1.json', 0],
-  ['version-v1-finalized.json', 1_798_588_800_000],
-])('a cluster with %s stays at version 4 until it is finalized, and keeps its time', async (file, timeMs) => {
-  const first = await clusterOfEarlierRelease();
-  const bucket = await new Kvm(first.bus.control.nats).open('s3');
-  await bucket.put('_m.version', readFileSync(`test/golden/upgrade/${file}`));
-  await until(async () => first.plane.members.isFinalized);
-  const opened = await restored(first);
-  const { members, version } = opened.plane;
-  const inSettings = async () =>
-    clusterVersionOf((await (await streamsOf(opened)).info(METADATA_STREAM)).config);
-  expect([members.clusterVersion, await inSettings(), members.finalizedMs]).toEqual([4, 4, timeMs]);
-  await version.finalize();
-  expect([members.clusterVersion, await inSettings(), members.finalizedMs]).toEqual([5, 5, timeMs]);
-});
+  ['version-v1.json', 4, 0],
+  ['version-v1-finalized.json', 4, 1_798_588_800_000],
+  ['version-v1-5.json', 5, 0],
+])(
+  'a cluster with %s has version %i until it is finalized, and keeps its time',
+  async (file, old, timeMs) => {
+    const first = await clusterOfEarlierRelease();
+    const bucket = await new Kvm(first.bus.control.nats).open('s3');
+    await bucket.put('_m.version', readFileSync(`test/golden/upgrade/${file}`));
+    await until(async () => first.plane.members.isFinalized);
+    const opened = await restored(first);
+    const { members, version } = opened.plane;
+    const inSettings = async () =>
+      clusterVersionOf((await (await streamsOf(opened)).info(METADATA_STREAM)).config);
+    expect([members.clusterVersion, await inSettings(), members.finalizedMs]).toEqual([old, old, timeMs]);
+    await version.finalize();
+    expect([members.clusterVersion, await inSettings(), members.finalizedMs]).toEqual([6, 6, timeMs]);
+  },
+);
 
 test('the version of a later release is refused in the record, in the view and in the settings', async () => {
   const opened = await planes.open(nats.urls, 1);
   // A running node would copy the version to the settings, which are checked first.
   await opened.plane.close();
-  await (await new Kvm(opened.bus.control.nats).open('s3')).put('_m.version', '{"v":1,"version":6}');
+  await (await new Kvm(opened.bus.control.nats).open('s3')).put('_m.version', '{"v":1,"version":7}');
   const directory = await planes.directory();
-  await expect(planes.open(nats.urls, 2, directory)).rejects.toThrow('the metadata has cluster version 6');
-  await expect(planes.open(nats.urls, 2, directory)).rejects.toThrow(`${directory} has cluster version 6`);
-  await (await streamsOf(opened)).update(METADATA_STREAM, withClusterVersion(6));
-  await expect(planes.open(nats.urls, 3)).rejects.toThrow('KV_s3 has cluster version 6');
+  await expect(planes.open(nats.urls, 2, directory)).rejects.toThrow('the metadata has cluster version 7');
+  await expect(planes.open(nats.urls, 2, directory)).rejects.toThrow(`${directory} has cluster version 7`);
+  await (await streamsOf(opened)).update(METADATA_STREAM, withClusterVersion(7));
+  await expect(planes.open(nats.urls, 3)).rejects.toThrow('KV_s3 has cluster version 7');
 });

@@ -64,7 +64,7 @@ export class DestroyingBench {
   #stores = new ObjectBench(this.clock);
   #service;
 
-  async start({ hasLock = false, clusterVersion = 5 } = {}) {
+  async start({ hasLock = false, clusterVersion = 6 } = {}) {
     const { objects, multipart, metadata } = this.#stores;
     Object.assign(metadata.members, { clusterVersion, isFinalized: clusterVersion >= 4 });
     const buckets = createBucketStore({ metadata, clock: this.clock, random: systemRandom });
