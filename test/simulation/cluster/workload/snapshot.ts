@@ -32,6 +32,8 @@ export class Snapshot {
   readonly isLocked = new Setting(false);
   /** A schedule or a recovery may have deleted it. */
   mayVanish = false;
+  /** The true time at which the hold of the first restore ends, and the moment of that restore's reply. */
+  hold: { readonly untilMs: number; readonly takenAt: number } | undefined;
   readonly #sights = new Map<KeyGroup, Map<string, Frozen>>();
 
   constructor(reference: string, buckets: readonly Bucket[], beganAt: number) {

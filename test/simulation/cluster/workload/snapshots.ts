@@ -1,6 +1,8 @@
 // The models of the operations on snapshots: creation, deletion, locks, schedules, restores and forks.
 
 import type { ReplyOf } from '../../../../src/contracts/operations.ts';
+import { DAY_MS } from '../../../../src/base/platform/clock.ts';
+import { HOLD_DAYS } from '../../../../src/contracts/snapshot-holds.ts';
 import { INTERVAL_SECONDS_MIN } from '../../../../src/contracts/snapshot-schedules.ts';
 import type { Bucket } from './bucket.ts';
 import { isDefinite, type Answer } from './caller.ts';
@@ -12,6 +14,8 @@ import type { Place, World } from './world.ts';
 
 const HELD_MAX = 5;
 const FORKS_MAX = 2;
+/** How early a wrong clock may end a hold (../clocks.ts). */
+const EARLY_MS_MAX = 3.5 * DAY_MS;
 /** A lock outlasts the run. */
 const LOCK_MS = 300 * 24 * 3_600_000;
 
@@ -84,6 +88,8 @@ export async function checkSnapshotList(world: World, account: string): Promise<
   for (const snapshot of world.snapshots.filter((one) => one.account === account)) {
     const entry = listed.get(snapshot.reference);
     if (entry === undefined) {
+      if (isHeld(snapshot, answer) && answer.reply.ContinuationToken === undefined)
+        world.report(answer, `a schedule has deleted snapshot ${snapshot.reference} despite its hold`);
       if (snapshot.seenAt < answer.beganAt && answer.reply.ContinuationToken === undefined)
         judgeAbsence(world, snapshot, { ...answer, refusal: 'NoSuchSnapshot' });
     } else if (!snapshot.buckets[0].isForgotten) {
@@ -105,6 +111,24 @@ function adoptScheduled(world: World, reference: string | undefined, name: strin
 
 export async function listSnapshots(world: World, { account }: Bucket): Promise<void> {
   await checkSnapshotList(world, account);
+  await holdScheduled(world, account);
+}
+
+/** Previews a restore from the newest scheduled snapshot. The holds stay below the limit of a schedule. */
+async function holdScheduled(world: World, account: string): Promise<void> {
+  const snapshot = world.snapshots.findLast((one) => one.account === account && /^\d+$/.test(one.reference));
+  if (snapshot === undefined || world.snapshots.filter(({ hold }) => hold).length >= HELD_MAX) return;
+  const untilMs = Date.now() + HOLD_DAYS * DAY_MS;
+  const request = { Snapshot: snapshot.reference, DryRun: true };
+  const expects = ['NoSuchSnapshot'];
+  const answer = await world.askIn(snapshot.buckets[0], 'RestoreSnapshot', request, { expects });
+  if (answer.reply !== undefined) snapshot.hold ??= { untilMs, takenAt: answer.endedAt };
+}
+
+/** A recovery may lose a hold, and a wrong clock may end it early. */
+function isHeld({ hold, buckets }: Snapshot, { beganAt }: Answer): boolean {
+  if (hold === undefined || hold.takenAt >= beganAt || buckets[0].isForgotten) return false;
+  return Date.now() + EARLY_MS_MAX < hold.untilMs;
 }
 
 export async function deleteSnapshot(world: World): Promise<void> {
