@@ -17,6 +17,8 @@ const TOOLS = [
     .split(' ')
     .map((name) => `/bin/${name}`),
   '/usr/bin/curl',
+  // The programs lock their directories with it.
+  '/usr/bin/flock',
 ];
 /** Compose files for MinIO start it by these names. */
 const MINIO_PROGRAMS = ['usr/bin/minio', 'usr/bin/docker-entrypoint.sh'];

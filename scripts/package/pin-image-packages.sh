@@ -5,7 +5,7 @@
 # It asks the system's apt sources, and apt verifies their signatures. The system's own lists do not change.
 set -euo pipefail
 cd "$(dirname "$0")"
-wanted=(base-files bash coreutils curl dash libstdc++6 tar)
+wanted=(base-files bash coreutils curl dash libstdc++6 tar util-linux)
 if ! grep -qx VERSION_CODENAME=bookworm /etc/os-release; then
   echo 'pin-image-packages.sh: run it on Debian 12, for example in a container.' >&2
   exit 1
