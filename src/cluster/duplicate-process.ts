@@ -1,6 +1,7 @@
 // Keeps two processes from serving as the same storage node, as after a machine was cloned.
 //
-// A process does not start while another one answers as its node. If the first was silent at that time, both
+// A process does not start while another one answers as its node. It asks before it changes anything in the
+// cluster, and before its NATS server starts (members/layout-exchange.ts). If the first was silent, both
 // run. The first then finds that its member record was registered again, and tells the second, because a
 // request for the node's status may reach either.
 
@@ -20,8 +21,11 @@ const NOTICE_LASTS_MS = 3 * INTERVAL_MS;
 
 /** Call it once the other nodes are reachable, and before this process registers or answers. */
 export async function requireOnlyProcess(bus: Bus, self: NodeId): Promise<void> {
-  if ((await askOverBus(bus)(self, 'AdminStatus')) === undefined) return;
-  throw new PredastoreError(
+  if ((await askOverBus(bus)(self, 'AdminStatus')) !== undefined) throw duplicateProcessError(self);
+}
+
+export function duplicateProcessError(self: NodeId): PredastoreError {
+  return new PredastoreError(
     'invalid-config',
     `another process already serves as node ${self}. A clone of a machine cannot join; use a new installation instead. To move the node here, stop the other process first.`,
   );

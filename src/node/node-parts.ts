@@ -115,6 +115,9 @@ export class NodeParts {
     const { storage, gateway } = this.#settings.node;
     if ((storage ?? gateway ?? this.#resources.statusPort) === undefined) return undefined;
     const bus = await this.#withClusterKeyCheck(keys, () => this.#connectBus(keys.clusterKey));
+    // A server of its own may not have joined the others yet. Such a node has asked them directly.
+    const asksEarly = storage !== undefined && this.#layout.node.natsServer === undefined;
+    if (asksEarly) await requireOnlyProcess(bus, this.#settings.node.id);
     const statuses = new StatusCache(askOverBus(bus), this.#runtime.clock);
     const { certificate } = this.#resources;
     const common = { statuses, ...(await this.#startTime(bus)) };
@@ -132,7 +135,7 @@ export class NodeParts {
     );
     this.#recovery = await this.#withClusterKeyCheck(keys, () => this.#finishRecovery(bus, keys));
     const metadata = await this.#withClusterKeyCheck(keys, () => this.#startMetadata(bus, keys.clusterKey));
-    await requireOnlyProcess(bus, this.#settings.node.id);
+    if (!asksEarly) await requireOnlyProcess(bus, this.#settings.node.id);
     await this.#parts.start(
       'layout',
       () => this.#layout.follow(metadata.members),

@@ -7,10 +7,14 @@
 //
 // The only member has no other server to connect to. It announces on its own server that it wants the record,
 // and the nodes that are connected to it begin the exchange.
+//
+// Only the owner of a server answers on its subject, so a starting node also asks there for itself. Two
+// servers of one name must never run: the others would drop the route to one, and the two would not meet.
 
 import { connectBus, type Bus, type BusConnection, type BusOptions } from '../../net/bus/connection.ts';
 import { jsonOrNull, PeerEndpoint, PeerNotice, plainText } from '../../net/bus/peer-endpoint.ts';
-import type { NatsNode } from '../../contracts/config/config.ts';
+import type { PeerAddress } from '../../net/transport/transport.ts';
+import { natsNodes, type NatsNode } from '../../contracts/config/config.ts';
 import { clusterFields } from '../../contracts/cluster-record.ts';
 import type { TypeOf } from '../../contracts/stored-fields.ts';
 import { messageOf } from '../../base/core/errors.ts';
@@ -24,6 +28,8 @@ import { supervise } from '../../base/platform/task.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 
 const ASKING_MS = 3_000;
+/** After a power cut, the other servers still pass requests to the node for a while. */
+const OWN_NODE_TIMEOUT_MS = 2_000;
 
 /** Null stands for a node without a record. */
 export const LAYOUT = new PeerEndpoint({
@@ -91,6 +97,46 @@ export class LayoutExchange {
     }
   }
 
+  /**
+   * Whether another process runs the NATS server of this node. Call it before `serve`. It asks the first
+   * member that can be reached, and the address in the record if the node now has another one.
+   */
+  async findsOwnNode(): Promise<boolean> {
+    const { config, record, self, node } = this.#layout;
+    const members = natsNodes(config).filter(({ id }) => id !== self);
+    const known = record?.machines.find(({ id }) => id === self);
+    const former = known?.nats && { host: known.nats.host ?? known.host, port: known.nats.port };
+    const hasMoved = former?.host !== node.natsServer?.host || former?.port !== node.natsServer?.port;
+    let isFound = false;
+    const ask = async (addresses: readonly PeerAddress[]): Promise<void> => {
+      if ((await firstAnswer(addresses.map((one) => this.#findsOwnNodeAt(one)))) === true) isFound = true;
+    };
+    const asking = [
+      ask(members.map(({ natsServer }) => natsServer)),
+      ask(hasMoved && former ? [former] : []),
+    ];
+    await settledWithin(this.#login.clock, ASKING_MS, Promise.all(asking));
+    return isFound;
+  }
+
+  /** Undefined if no server there accepts the login of this cluster. */
+  async #findsOwnNodeAt(address: PeerAddress): Promise<boolean | undefined> {
+    if ((await greetingAt(address.host, address.port)) === undefined) return undefined;
+    const { self, record } = this.#layout;
+    let bus: Bus | undefined;
+    try {
+      bus = await this.#connect(address);
+      const theirs = await LAYOUT.at(self).askIfReachable(bus.control, null, OWN_NODE_TIMEOUT_MS);
+      // Two clusters may have the same key.
+      return theirs !== undefined && (theirs === null || theirs.id === (record?.id ?? theirs.id));
+    } catch (error) {
+      this.#login.logger.debug('a server could not be asked for this node', { reason: messageOf(error) });
+      return undefined;
+    } finally {
+      await bus?.close();
+    }
+  }
+
   /** True if the node answered. One without a server in the record is tried on the port of the members. */
   async exchangeWith(id: NodeId): Promise<true | undefined> {
     const { nodes } = this.#layout.config;
@@ -116,7 +162,7 @@ export class LayoutExchange {
     }
   }
 
-  #connect({ host, port }: { readonly host: string; readonly port: number }): Promise<Bus> {
+  #connect({ host, port }: PeerAddress): Promise<Bus> {
     return connectBus({ ...this.#login, servers: [`nats://${host}:${port}`], connectTimeoutMs: 0 });
   }
 

@@ -25,6 +25,7 @@ import { describeBlockedRoutes } from '../nats-server/port-probes.ts';
 import { busOptionsOf, startBus, type BusPlan } from '../nats-server/start-bus.ts';
 import { Task } from '../../base/platform/task.ts';
 import { followingRecord, RemovedNodeError } from '../layout/cluster-layout.ts';
+import { duplicateProcessError } from '../duplicate-process.ts';
 import { canCancelForming } from './cancel-forming.ts';
 import { LayoutExchange } from './layout-exchange.ts';
 import { Participant } from './participant.ts';
@@ -74,7 +75,10 @@ export class LocalRole {
     this.participant = new Participant({ ...parts, keeper: this.#keeper });
   }
 
-  /** Asks the other nodes for a newer record, and starts the NATS server if this node has one. */
+  /**
+   * Asks the other nodes for a newer record, and starts the NATS server if this node has one. Rejects on a
+   * clone whose original runs.
+   */
   static async start(parts: RoleParts, keys: NodeKeys): Promise<LocalRole> {
     const { layout, runtime } = parts;
     const plan = { config: layout.config, masterKey: keys.clusterKey, role: 'node' } as const;
@@ -152,7 +156,8 @@ export class LocalRole {
   async #startServer(): Promise<void> {
     const { layout, runtime } = this.#parts;
     if (!this.#isEmbedded) return;
-    await this.#exchange.askMembers();
+    const [isDuplicate] = await Promise.all([this.#exchange.findsOwnNode(), this.#exchange.askMembers()]);
+    if (isDuplicate) throw duplicateProcessError(layout.self);
     const hasRunAlone = this.#keeper.hasSingleServerStore;
     await this.#keeper.apply({ isViewClosed: true });
     if (layout.isRemoved) throw new RemovedNodeError(layout.self);
