@@ -5,7 +5,7 @@ import { createServer, isIPv6 } from 'node:net';
 import { CHANGED_ADDRESS_REMEDY } from '../contracts/config/address.ts';
 import { natsNodes, plainListenerOf, type Config, type NodeConfig } from '../contracts/config/config.ts';
 import { invalidConfig, messageOf, systemCodeOf } from '../base/core/errors.ts';
-import { requireUnused, type DataDirectory } from '../storage/data-directory/data-directory.ts';
+import type { DataDirectory } from '../storage/data-directory/data-directory.ts';
 import { natsRecordFile } from './nats-server/nats-supervisor.ts';
 import { runningProcess } from '../storage/data-directory/process-record.ts';
 import { ownerOf, type SocketOwner } from './socket-owner.ts';
@@ -34,12 +34,11 @@ export interface ListeningNode {
   readonly hasPort?: (port: number) => boolean;
 }
 
-/** Throws `invalid-config` when another process uses the directory, or an address of the node. */
+/** Throws `invalid-config` when another process uses an address of the node. */
 export async function requireFreeAddresses(
   listening: ListeningNode,
   directory: DataDirectory,
 ): Promise<void> {
-  await requireUnused(directory);
   const obstacle = await findListenProblem(listening, directory);
   if (obstacle !== undefined) throw refusalOf(obstacle);
 }

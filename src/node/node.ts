@@ -13,8 +13,8 @@ import {
   dataDirectoryOf,
   isUsed,
   forgetCrash,
+  lockUnused,
   releaseDataDirectory,
-  requireUnused,
   whileClaimed,
   type DataDirectory,
 } from '../storage/data-directory/data-directory.ts';
@@ -154,6 +154,7 @@ class NodeBuilder {
   async start(): Promise<void> {
     const { file, settings } = this.#layout;
     for (const notice of [...file.notices, ...settings.notices()]) this.#runtime.logger.warn(notice);
+    await this.#lockDirectory();
     const keys = await loadNodeKeys(this.#settings, this.#directory);
     try {
       await this.#startWith(keys);
@@ -259,6 +260,20 @@ class NodeBuilder {
     );
   }
 
+  /** Before it can write its claim, the start reads the keys and makes room on full disks. */
+  async #lockDirectory(): Promise<void> {
+    const { problem } = await this.#parts.start(
+      'data directory lock',
+      () => lockUnused(this.#directory),
+      (lock) => lock.release(),
+    );
+    if (problem !== undefined)
+      this.#runtime.logger.warn(
+        'the data directory cannot be locked: never use it from two containers at once',
+        { reason: problem },
+      );
+  }
+
   async #claimDirectory({ masterKey, previousMasterKey }: NodeKeys): Promise<void> {
     const { path, nats, view } = this.#directory;
     const directories = [path, nats, view];
@@ -300,7 +315,6 @@ async function testNewDirectory(directory: DataDirectory): Promise<void> {
 async function makeRoomFromView(directory: DataDirectory): Promise<void> {
   const space = await ifExists(systemFiles.statfs(directory.view), ['ENOTDIR']);
   if (space === undefined || space.availableBytes >= WORKING_ROOM_BYTES) return;
-  await requireUnused(directory);
   const { releaseViewReserve, VIEW_FILE } = await import('../metadata/view/view-file.ts');
   await releaseViewReserve(join(directory.view, VIEW_FILE));
 }

@@ -12,6 +12,7 @@ import type { DiskKind } from '../core/disk-kind.ts';
 import { errorOf, systemCodeOf } from '../core/errors.ts';
 import { whenSettled } from '../core/maybe-promise.ts';
 import { nativeCore, type NativeCore } from '../native/addon.ts';
+import { tryFlock, type Flock } from './flock.ts';
 import { makePrivateDirectory, syncDirectory } from './atomic-file.ts';
 import { blockBytesOf } from './block-size.ts';
 import { kindOfDevice } from './disk-kind-detection.ts';
@@ -106,6 +107,8 @@ export interface Files {
    * copies.
    */
   identityOf(path: string): Promise<string>;
+  /** Undefined if another process has the lock (flock.ts). */
+  tryLock?(path: string): Promise<Flock | undefined>;
   /**
    * Reads the first page of a file from the device instead of the page cache, and discards it. Does nothing
    * on a file system without direct I/O.
@@ -363,6 +366,7 @@ const pathOperations: Omit<Files, 'open'> = {
       type: stat.type,
     };
   },
+  tryLock: tryFlock,
   identityOf: async (path) => {
     const { dev, ino } = await promises.stat(path, { bigint: true });
     return `${dev}:${ino}`;

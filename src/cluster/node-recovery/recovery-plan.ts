@@ -10,11 +10,7 @@ import { copyFile, open, rename, rm } from 'node:fs/promises';
 import { storageNodes } from '../../contracts/config/config.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import {
-  ensurePrivateDirectory,
-  requireUnused,
-  whileClaimed,
-} from '../../storage/data-directory/data-directory.ts';
+import { ensurePrivateDirectory, whileClaimed } from '../../storage/data-directory/data-directory.ts';
 import { persistKeyChoice } from '../../storage/data-directory/node-keys.ts';
 import { notedPeers } from '../../storage/data-directory/rollback-evidence.ts';
 import type { VerifiedBackup } from '../../objects/recovery/backup-loader.ts';
@@ -52,8 +48,8 @@ export interface RecoveryPlan {
   readonly firstStep?: Step | undefined;
 }
 
+/** The caller holds `lockUnused` from here until it has applied the plan. */
 export async function planRecovery(given: Review): Promise<RecoveryPlan> {
-  await requireUnused(given.directory);
   if (given.settings.node.storage === undefined) return planWithoutStorage(given);
   const own = ownLayout(given);
   const disks = await reviewDisks(given);

@@ -13,8 +13,8 @@ import { latestFirst, type HistoryState } from '../../metadata/recovery/history-
 import { errorCodeOf, invalidConfig, isPredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import {
-  claimDataDirectory,
-  releaseDataDirectory,
+  whileClaimed,
+  whileUnused,
   type DataDirectory,
 } from '../../storage/data-directory/data-directory.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
@@ -94,21 +94,23 @@ export interface RefusedCopy {
 }
 
 /** Uses the backups and exported files that the operator has put into `rebuild/` of the target. */
-export async function metadataFromShards(plan: ShardMetadataPlan): Promise<ShardMetadataReport> {
-  for (const { directory } of plan.nodes) await claimDataDirectory(directory);
-  try {
+export function metadataFromShards(plan: ShardMetadataPlan): Promise<ShardMetadataReport> {
+  const rebuild = async (): Promise<ShardMetadataReport> => {
     for (const node of plan.nodes) await refuseKnownView(node);
     const { copy, refused } = plan.fromCopies ? await chooseCopy(plan) : { copy: undefined, refused: [] };
     const report = await rebuildView({ ...plan, copy, recordFiles: await recordFilesOf(plan.target) });
     return { ...report, refusedCopies: refused };
-  } finally {
-    for (const { directory } of plan.nodes) await releaseDataDirectory(directory);
-  }
+  };
+  const claimFrom = (at: number): Promise<ShardMetadataReport> => {
+    const node = plan.nodes[at];
+    return node === undefined ? rebuild() : whileClaimed(node.directory, () => claimFrom(at + 1));
+  };
+  return claimFrom(0);
 }
 
 /** Makes the node restore the stream at its next start. */
 export function markForRestoring(directory: DataDirectory): Promise<void> {
-  return replaceFile(directory.restoreMarker, '', PRIVATE_MODE);
+  return whileUnused([directory], [], () => replaceFile(directory.restoreMarker, '', PRIVATE_MODE));
 }
 
 async function disksOf({ directory, disks }: StoppedNode): Promise<readonly StoredDisk[]> {

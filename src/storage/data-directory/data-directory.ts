@@ -2,6 +2,8 @@
 //
 // Invariants:
 //   1. Only one process uses a data directory. A second one is rejected while the first is running.
+//      The owner holds a lock (`lockUnused`), which other containers see too. It also records its process,
+//      which is all that a release up to 0.8.0 and a file system without locks have.
 //   2. The directory is created with mode 0700, and one that belongs to another user is rejected.
 
 import { readdirSync } from 'node:fs';
@@ -10,7 +12,9 @@ import { join, resolve } from 'node:path';
 import { makePrivateDirectory } from '../../base/platform/atomic-file.ts';
 import { invalidConfig, messageOf, systemCodeOf, undefinedOn } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
+import { isFlocked, tryFlock, type Flock } from '../../base/platform/flock.ts';
 import { ifExists, pathExists } from '../../base/platform/if-exists.ts';
+import { SEGMENTS_DIRECTORY } from '../segments/store-directory.ts';
 import { readPointer, requireMetadataMounted } from './metadata-location.ts';
 import { runningProcess, writeRecord, type ProcessRecord } from './process-record.ts';
 import { PassingCondition } from '../../base/core/passing-condition.ts';
@@ -80,32 +84,108 @@ export function forgetCrash(directory: DataDirectory): void {
   leftByCrash.delete(directory.path);
 }
 
+/** A process in another container has no pid here, and neither has one that has written no record. */
+export type DirectoryUser = ProcessRecord | { readonly pid: undefined };
+
+/** The locks of the directories that this process has claimed. */
+const claims = new Map<string, Flock>();
+
+/**
+ * Keeps other processes out of the directory, its metadata and the `disks` until the release, or refuses if
+ * one of them is in use. Nothing is written, so root may call it. A directory that is missing is not locked.
+ */
+export async function lockUnused(directory: DataDirectory, disks: readonly string[] = []): Promise<Flock> {
+  const locks: Flock[] = [];
+  const release = async (): Promise<void> => {
+    for (const lock of locks) await lock.release();
+  };
+  try {
+    const recorded = await runningProcess(nodeRecordFile(directory));
+    if (recorded !== undefined && recorded.pid !== process.pid) throw inUse(directory.path, recorded.pid);
+    // An open store locks the same subdirectory of its disk (../segments/directory-lock.ts).
+    const ofDisks = disks.map((disk) => join(disk, SEGMENTS_DIRECTORY));
+    for (const path of new Set([directory.path, directory.metadata, ...ofDisks])) {
+      const lock = await tryFlock(path);
+      if (lock === undefined) throw inUse(path, undefined);
+      locks.push(lock);
+    }
+  } catch (error) {
+    await release();
+    throw error;
+  }
+  const problem = locks.find((lock) => lock.problem !== undefined)?.problem;
+  return { release, ...(problem !== undefined && { problem }) };
+}
+
+/** Runs `work` under `lockUnused`. */
+export async function whileUnused<T>(
+  directories: readonly DataDirectory[],
+  disks: readonly string[],
+  work: () => Promise<T>,
+): Promise<T> {
+  const [first, ...others] = directories;
+  if (first === undefined) return work();
+  const lock = await lockUnused(first, disks);
+  return whileUnused(others, [], work).finally(() => lock.release());
+}
+
+/** For a command that also works beside a running node. Without one, `work` runs under `lockUnused`. */
+export async function withNodeOrAlone<T>(
+  directory: DataDirectory,
+  work: (node: DirectoryUser | undefined) => Promise<T>,
+): Promise<T> {
+  await requireNoCommand(directory);
+  const node = await runningNode(directory);
+  return node === undefined ? whileUnused([directory], [], () => work(undefined)) : work(node);
+}
+
+/** Refuses a directory that a command has claimed (`whileClaimed`), as opposed to a node. */
+export async function requireNoCommand(directory: DataDirectory): Promise<void> {
+  if (await isFlocked(nodeRecordFile(directory)))
+    throw new PassingCondition(`${directory.path} is in use by another command. Wait until it has ended.`);
+}
+
+function inUse(path: string, pid: number | undefined): PassingCondition {
+  const remedy = 'Stop it first, or use another --base-path or --node';
+  return new PassingCondition(`${path} is in use by ${userText({ pid })}. ${remedy}.`);
+}
+
+export function userText({ pid }: { readonly pid: number | undefined }): string {
+  return pid === undefined ? 'another process, possibly in another container' : `process ${pid}`;
+}
+
 /** Creates the directory when it is missing and claims it for this process. */
 export async function claimDataDirectory(directory: DataDirectory): Promise<void> {
   await ensurePrivateDirectory(directory.path);
-  await requireUnused(directory);
-  requireMetadataMounted(directory.path);
-  if (pathExists(nodeRecordFile(directory))) leftByCrash.add(directory.path);
-  await writeRecord(nodeRecordFile(directory), process.pid);
+  const lock = await lockUnused(directory);
+  try {
+    requireMetadataMounted(directory.path);
+    if (pathExists(nodeRecordFile(directory))) leftByCrash.add(directory.path);
+    await writeRecord(nodeRecordFile(directory), process.pid);
+  } catch (error) {
+    await lock.release();
+    throw error;
+  }
+  await claims.get(directory.path)?.release();
+  claims.set(directory.path, lock);
 }
 
-/** Refuses a directory that another process uses; nothing is written. */
-export async function requireUnused(directory: DataDirectory): Promise<void> {
-  const other = await runningNode(directory);
-  if (other === undefined || other.pid === process.pid) return;
-  const remedy = 'Stop it first, or use another --base-path or --node';
-  throw new PassingCondition(`${directory.path} is in use by process ${other.pid}. ${remedy}.`);
-}
-
-/** The process that uses the directory, if one does. */
-export function runningNode(directory: DataDirectory): Promise<ProcessRecord | undefined> {
-  return runningProcess(nodeRecordFile(directory));
+/** The process that uses the directory, if one does. It may also be a command. */
+export async function runningNode(directory: DataDirectory): Promise<DirectoryUser | undefined> {
+  const recorded = await runningProcess(nodeRecordFile(directory));
+  return recorded ?? ((await isFlocked(directory.path)) ? { pid: undefined } : undefined);
 }
 
 /** After a crash, an empty record stays until a start succeeds. It names no process. */
 export async function releaseDataDirectory(directory: DataDirectory): Promise<void> {
   const file = nodeRecordFile(directory);
-  await (followsCleanStop(directory) ? rm(file, { force: true }) : ifExists(truncate(file)));
+  const lock = claims.get(directory.path);
+  claims.delete(directory.path);
+  try {
+    await (followsCleanStop(directory) ? rm(file, { force: true }) : ifExists(truncate(file)));
+  } finally {
+    await lock?.release();
+  }
 }
 
 /** Creates a directory that only this user can enter. Refuses an existing one that another user owns. */
@@ -124,13 +204,15 @@ export async function ensurePrivateDirectory(path: string): Promise<void> {
     throw invalidConfig(await runAsOwnerText(path, stat.uid));
 }
 
-/** Runs `work` while no node can start in the directory. Refuses a directory that is in use. */
+/** Runs the `work` of a command while no node can start in the directory. Refuses one that is in use. */
 export async function whileClaimed<T>(directory: DataDirectory, work: () => Promise<T>): Promise<T> {
   await claimDataDirectory(directory);
+  // This second lock tells a command from a node, which other commands may signal or work beside.
+  const mark = await tryFlock(nodeRecordFile(directory));
   try {
     return await work();
   } finally {
-    await releaseDataDirectory(directory);
+    await releaseDataDirectory(directory).finally(() => mark?.release());
   }
 }
 

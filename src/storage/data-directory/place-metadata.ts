@@ -11,7 +11,7 @@ import type { Random } from '../../base/platform/random.ts';
 import {
   dataDirectoryOf,
   ensurePrivateDirectory,
-  requireUnused,
+  whileUnused,
   type DataDirectory,
 } from './data-directory.ts';
 import {
@@ -32,24 +32,31 @@ export async function placeMetadata(
 ): Promise<void> {
   const directory = dataDirectoryOf(basePath, node);
   const target = metadataTargetOf(directory, metadataPath, node);
-  if (target !== directory.metadata) {
-    await requireUnused(directory);
-    const pointer = readPointer(directory.path);
-    const label = readMetadataLabel(target);
-    if (label !== undefined && label.node !== node)
-      throw configRefusal(
-        `${target} holds the metadata of node ${label.node}`,
-        'Choose another --metadata-path',
-      );
-    if (pointer === undefined) checkFirstUse(directory, target);
-    else if (label?.id !== pointer.id) throw notMoved(directory, target);
-    else await rejectCopy(directory, target, pointer.id);
-    const id = label?.id ?? random.bytes(16).toString('hex');
-    for (const path of [directory.path, target]) await ensurePrivateDirectory(path);
-    await writeMetadataLabel(target, { node, id });
-    await writePointer(directory.path, { path: target, id });
-  }
+  if (target !== directory.metadata)
+    await whileUnused([directory], [], () => recordTarget(target, directory, node, random));
   requireMetadataMounted(directory.path);
+}
+
+async function recordTarget(
+  target: string,
+  directory: DataDirectory,
+  node: NodeId,
+  random: Random,
+): Promise<void> {
+  const pointer = readPointer(directory.path);
+  const label = readMetadataLabel(target);
+  if (label !== undefined && label.node !== node)
+    throw configRefusal(
+      `${target} holds the metadata of node ${label.node}`,
+      'Choose another --metadata-path',
+    );
+  if (pointer === undefined) checkFirstUse(directory, target);
+  else if (label?.id !== pointer.id) throw notMoved(directory, target);
+  else await rejectCopy(directory, target, pointer.id);
+  const id = label?.id ?? random.bytes(16).toString('hex');
+  for (const path of [directory.path, target]) await ensurePrivateDirectory(path);
+  await writeMetadataLabel(target, { node, id });
+  await writePointer(directory.path, { path: target, id });
 }
 
 /** Where the settings want the metadata. */

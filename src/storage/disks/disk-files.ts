@@ -19,6 +19,8 @@ import type {
   OpenMode,
   SpaceStat,
 } from '../../base/platform/files.ts';
+import type { Flock } from '../../base/platform/flock.ts';
+import { tryLockIn } from '../segments/directory-lock.ts';
 
 export interface DiskFilesParts {
   readonly files: Files;
@@ -136,6 +138,10 @@ export class DiskFiles implements Files {
 
   identityOf(path: string): Promise<string> {
     return this.run(path, () => this.#parts.files.identityOf(path));
+  }
+
+  tryLock(path: string): Promise<Flock | undefined> {
+    return this.run(path, () => tryLockIn(this.#parts.files, path));
   }
 
   readUncached(path: string): Promise<void> {

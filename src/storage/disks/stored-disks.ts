@@ -2,7 +2,7 @@
 // that work on a stopped node. It changes no shard.
 
 import { PredastoreError, errorCodeOf, messageOf } from '../../base/core/errors.ts';
-import { requireUnused, type DataDirectory } from '../data-directory/data-directory.ts';
+import type { DataDirectory } from '../data-directory/data-directory.ts';
 import { systemClock, within } from '../../base/platform/clock.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { requireMatchingMasterKey } from '../segments/master-key-rotation.ts';
@@ -96,15 +96,16 @@ export async function requireKeyOfDisks(
   }
 }
 
-/** Frees dead space on the disks if one of `directories`, which a start writes to first, is nearly full. */
+/**
+ * Frees dead space on the disks if one of `directories`, which a start writes to first, is nearly full. Call
+ * it under `lockUnused`, because `s3d rebuild-index` may be replacing an index that cannot be trusted.
+ */
 export async function trimStoredDisks(
   directory: DataDirectory,
   directories: readonly string[],
   options: Pick<SegmentStoreOptions, 'masterKey' | 'previousMasterKey'> & { readonly logger: Logger },
 ): Promise<void> {
   if (await hasAmpleStartupSpace(systemFiles, directories)) return;
-  // `s3d rebuild-index` may be replacing an index that cannot be trusted.
-  await requireUnused(directory);
   // An ordinary start loads the engine later, while the NATS servers elect their leaders.
   const { trimClosedStore } = await import('../segments/trim-closed-store.ts');
   for (const { path, problem } of await storedDisks(directory))

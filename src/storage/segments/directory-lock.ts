@@ -2,17 +2,21 @@
 //
 // The owner is recorded in the index: LMDB's writer lock makes check-and-set atomic across processes and is
 // released when its holder dies. An owner is identified by process id, start time and boot id, so a stale
-// record is never mistaken for a live process after a restart. The lock does not protect a directory that is
-// mounted by two hosts, or by two containers with separate PID namespaces.
+// record is never mistaken for a live process after a restart. A process id means nothing in another
+// container, so the owner also holds an flock on the directory of the segments. Neither protects a directory
+// that two hosts have mounted.
 
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { pid } from 'node:process';
 import { PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
 import { bootId } from '../../base/platform/boot-id.ts';
 import type { Files } from '../../base/platform/files.ts';
+import type { Flock } from '../../base/platform/flock.ts';
 import { startTicksOf } from '../../base/platform/process-start.ts';
 import { onDisk } from './disk-errors.ts';
 import type { ShardIndex } from './index/shard-index.ts';
+import { SEGMENTS_DIRECTORY } from './store-directory.ts';
 
 interface Owner {
   readonly pid: number;
@@ -44,10 +48,14 @@ export async function lockDirectory(
   const mine = ownerOf(await onDisk('looking at the data directory', files.identityOf(directory)));
   if (held.has(mine.directory)) throw inUse(directory, `process ${pid}`);
   held.add(mine.directory);
+  let flock: Flock | undefined;
   try {
+    flock = await tryLockIn(files, join(directory, SEGMENTS_DIRECTORY));
+    if (flock === undefined) throw inUse(directory, holderOf(index, mine));
     await claim(index, directory, mine);
   } catch (error) {
     held.delete(mine.directory);
+    await flock?.release();
     throw error;
   }
   return {
@@ -56,6 +64,7 @@ export async function lockDirectory(
         await index.disown();
       } finally {
         held.delete(mine.directory);
+        await flock.release();
       }
     },
   };
@@ -65,7 +74,20 @@ export async function lockDirectory(
 export async function isLocked(index: ShardIndex, files: Files, directory: string): Promise<boolean> {
   const mine = ownerOf(await files.identityOf(directory));
   const owner = index.owner && parseOwner(index.owner);
-  return held.has(mine.directory) || (owner !== undefined && lives(owner, mine));
+  if (held.has(mine.directory) || (owner !== undefined && lives(owner, mine))) return true;
+  const flock = await tryLockIn(files, join(directory, SEGMENTS_DIRECTORY));
+  await flock?.release();
+  return flock === undefined;
+}
+
+/** No other process shares files that have no locks, such as simulated ones. */
+export async function tryLockIn(files: Files, path: string): Promise<Flock | undefined> {
+  return files.tryLock === undefined ? { release: () => Promise.resolve() } : files.tryLock(path);
+}
+
+function holderOf(index: ShardIndex, mine: Owner): string {
+  const owner = index.owner && parseOwner(index.owner);
+  return owner !== undefined && lives(owner, mine) ? `process ${owner.pid}` : 'another process';
 }
 
 async function claim(index: ShardIndex, directory: string, mine: Owner): Promise<void> {

@@ -6,6 +6,7 @@
 // Invariants:
 //   1. A setup begins only in empty directories, and replaces only what an interrupted setup has written.
 //   2. Once `cluster.toml` was written, no key is replaced, because the node may have stored data with it.
+//   3. From `begin` to `finish`, a setup locks both directories against setups in any container.
 
 import { access, constants, lchown, mkdir, readdir, readFile, rm, stat, chown } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -29,6 +30,7 @@ import {
   replaceFile,
 } from '../../../base/platform/atomic-file.ts';
 import { systemFiles } from '../../../base/platform/files.ts';
+import { tryFlock, type Flock } from '../../../base/platform/flock.ts';
 import { ifExists, pathExists } from '../../../base/platform/if-exists.ts';
 import { writeActivationMarker, type Placement } from '../../layout/activation.ts';
 import { environmentLine, NODE_FILES, parseEnvironment, readEnvironment } from '../installed-node.ts';
@@ -83,6 +85,7 @@ export class NodeSetup {
   /** An earlier run has written the node, and only the start is left. */
   readonly isWritten: boolean;
   readonly #earlier: SetupState | undefined;
+  readonly #locks: Flock[] = [];
 
   private constructor(plan: SetupPlan, earlier: SetupState | undefined, isWritten: boolean) {
     this.plan = plan;
@@ -118,12 +121,14 @@ export class NodeSetup {
   /** Creates both directories, records that a setup is in progress, and tests their file systems. */
   async begin(): Promise<void> {
     const { configDirectory, dataDirectory, owner } = this.plan;
+    await createDirectory(configDirectory, OPEN_DIRECTORY_MODE, '--config-dir');
+    await this.#lock(configDirectory);
     // `join` may have waited for the network since `open`, while another run has begun or even finished.
     await readState(this.path(NODE_FILES.setup));
     if (!this.isWritten && pathExists(this.path(NODE_FILES.config))) throw hasNode(configDirectory);
-    await createDirectory(configDirectory, OPEN_DIRECTORY_MODE, '--config-dir');
     if (!this.isWritten) {
       await createDirectory(dataDirectory, PRIVATE_DIRECTORY_MODE, '--data-dir');
+      await this.#lock(dataDirectory);
       if (owner !== undefined) await chown(dataDirectory, owner.uid, owner.gid);
     }
     // Of two first runs at the same time, only one can create the file.
@@ -162,6 +167,14 @@ export class NodeSetup {
   /** From now on `init` and `join` refuse this directory. */
   async finish(): Promise<void> {
     for (const name of [NODE_FILES.nodeKey, NODE_FILES.setup]) await rm(this.path(name), { force: true });
+    for (const lock of this.#locks.splice(0)) await lock.release();
+  }
+
+  async #lock(directory: string): Promise<void> {
+    const lock = await tryFlock(directory);
+    if (lock === undefined)
+      throw configRefusal(`another process is setting up ${directory}`, 'Wait until it has ended');
+    this.#locks.push(lock);
   }
 
   async #saveState(isWritten: boolean, write: typeof replaceFile): Promise<void> {

@@ -122,7 +122,8 @@ export function checkLocalNode({
     const { storedDisks } = await import('../../../storage/disks/stored-disks.ts');
     const { checkKeys } = await import('../../../node/check-start.ts');
     const directory = dataDirectoryOf(settings.basePath, settings.node.id);
-    const pid = (await runningNode(directory))?.pid;
+    const running = await runningNode(directory);
+    const pid = running?.pid;
     const user = await userOf(directory.path, pid, isService);
     const unlisted: Check[] = [];
     const disks = await storedDisks(directory).catch((error: unknown) => {
@@ -137,7 +138,7 @@ export function checkLocalNode({
       ...unlisted,
       ...conflicts.map((conflict) => warning('configuration', conflict, CONFLICT_REMEDY)),
     ];
-    if (pid !== undefined) return checks;
+    if (running !== undefined) return checks;
     const incomplete = [
       unknown('versions', 'A stopped node does not report its versions.', 'Start the node.'),
       unknown(

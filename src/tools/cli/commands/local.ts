@@ -72,9 +72,10 @@ async function installedNodeProblem(cluster: string | undefined): Promise<string
     if (node === undefined) return undefined;
     const ids = node.id === undefined ? clusterOfNode(node).nodes.map(({ id }) => id) : [nodeId(node.id)];
     const running = await Promise.all(ids.map((id) => runningNode(dataDirectoryOf(node.basePath, id))));
-    const pid = running.find((found) => found !== undefined)?.pid;
-    if (pid === undefined) return undefined;
-    return `The node in ${node.directory} is running. ${remedy} (without systemd: kill ${pid})`;
+    const user = running.find((found) => found !== undefined);
+    if (user === undefined) return undefined;
+    const byHand = user.pid === undefined ? 'in a container: stop that' : `without systemd: kill ${user.pid}`;
+    return `The node in ${node.directory} is running. ${remedy} (${byHand})`;
   } catch (error) {
     if (!(error instanceof NodeAccessError) && systemCodeOf(error) !== 'EACCES') throw error;
     return `A node is installed on this machine, and this user may not see whether it runs. ${remedy}`;

@@ -12,6 +12,7 @@ import { ConfigDocument } from '../../../contracts/config/config-document.ts';
 import { nodeOf, type Config } from '../../../contracts/config/config.ts';
 import { loadConfig } from '../../../contracts/config/load-config.ts';
 import { isTable } from '../../../contracts/config/schema.ts';
+import { withNodeOrAlone } from '../../../storage/data-directory/data-directory.ts';
 import { EXIT, misuse, report } from '../command.ts';
 import type { NODE } from '../declarations/node.ts';
 import type { Input } from '../input.ts';
@@ -43,7 +44,7 @@ export async function setAddresses(input: Input<typeof NODE>): Promise<number> {
   const peers = nodes.filter(({ id, from, to }) => id !== self && from !== to);
   const edited = fileWithAddress(loadConfig(config.file), self, own);
   // A node that waits for its address starts as soon as its file has changed, so that comes last.
-  await writeMovedPeers(directory, peers);
+  await withNodeOrAlone(directory, () => writeMovedPeers(directory, peers));
   await edited?.save();
   if ((await findAddressProblem([{ host: own, port: 0, protocol: 'tcp', what: 'the node' }])) !== undefined)
     printMessage(`predastore: this machine runs node ${self}, but does not have the address ${own} yet`);

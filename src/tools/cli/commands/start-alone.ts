@@ -10,8 +10,8 @@ import { processNodes, type Config } from '../../../contracts/config/config.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import {
   dataDirectoryOf,
-  runningNode,
   whileClaimed,
+  withNodeOrAlone,
   type DataDirectory,
 } from '../../../storage/data-directory/data-directory.ts';
 import { startAloneMarker } from '../../../storage/data-directory/rollback-evidence.ts';
@@ -44,10 +44,12 @@ interface LocalNode {
 export async function startAlone(input: Input<typeof NODE>): Promise<number> {
   const node = localNode(input);
   const { id, directory } = node;
-  const isRunning = (await runningNode(directory)) !== undefined;
-  const cancelled = await cancelStep(node, isRunning);
   const marker = startAloneMarker(directory);
-  await replaceFile(marker, '', PRIVATE_MODE);
+  const { isRunning, cancelled } = await withNodeOrAlone(directory, async (running) => {
+    const members = await cancelStep(node, running !== undefined);
+    await replaceFile(marker, '', PRIVATE_MODE);
+    return { isRunning: running !== undefined, cancelled: members };
+  });
   if (isRunning) await requireMarkerTaken(id, marker);
   const when = isRunning ? 'now, until it stops' : 'at its next start, if that is within a day';
   report(input.flags, { node: id, running: isRunning, cancelled_members: cancelled }, [

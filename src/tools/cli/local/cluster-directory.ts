@@ -13,7 +13,12 @@ import { lstat, readdir, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { invalidConfig } from '../../../base/core/errors.ts';
 import { NODE_ID_MAX, nodeId, type NodeId } from '../../../base/core/ids.ts';
-import { dataDirectoryOf, runningNode } from '../../../storage/data-directory/data-directory.ts';
+import {
+  dataDirectoryOf,
+  runningNode,
+  userText,
+  whileUnused,
+} from '../../../storage/data-directory/data-directory.ts';
 import { runningProcess, stopRecorded } from '../../../storage/data-directory/process-record.ts';
 import { DRAIN_LIMIT_MS } from '../../../node/running-parts.ts';
 import { natsRecordFile, natsStopOptions } from '../../../cluster/nats-server/nats-supervisor.ts';
@@ -102,10 +107,13 @@ export class ClusterDirectory {
     const lines = new Map<NodeId, string>();
     for (const id of await idsIn(this.path)) {
       const directory = dataDirectoryOf(this.path, id);
-      const pid = (await runningNode(directory))?.pid;
-      if (pid === undefined || (await runningProcess(this.recordFile(id))) !== undefined) continue;
-      const problem = `process ${pid}, of which run/ has no record, uses ${directory.path}`;
-      lines.set(id, `node ${id}: ${problem}. End it with: kill ${pid}`);
+      const user = await runningNode(directory);
+      if (user === undefined || (await runningProcess(this.recordFile(id))) !== undefined) continue;
+      const problem = `${userText(user)}, of which run/ has no record, uses ${directory.path}`;
+      lines.set(
+        id,
+        `node ${id}: ${problem}. End it${user.pid === undefined ? ' first' : ` with: kill ${user.pid}`}`,
+      );
     }
     return lines;
   }
@@ -125,10 +133,13 @@ export class ClusterDirectory {
     await this.stopAll();
     // Stopping can take a minute, in which a supervisor may have started a node again.
     if (!(await this.mayRemove())) return false;
-    const data = (await idsIn(this.path)).map((id) => `node-${id}`);
+    const data = (await idsIn(this.path)).map((id) => dataDirectoryOf(this.path, id));
     // The markers go last, so that an interrupted removal can be repeated.
-    for (const name of [...data, 'certs', 'cache', ...MARKERS])
-      await rm(join(this.path, name), { recursive: true, force: true });
+    const others = ['certs', 'cache', ...MARKERS].map((name) => join(this.path, name));
+    await whileUnused(data, [], async () => {
+      for (const path of [...data.map((one) => one.path), ...others])
+        await rm(path, { recursive: true, force: true });
+    });
     await ifExists(rmdir(this.path), ['ENOTEMPTY', 'ENOTDIR']);
     return true;
   }

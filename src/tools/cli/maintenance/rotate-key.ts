@@ -8,7 +8,10 @@ import { resolve } from 'node:path';
 import {
   dataDirectoryOf,
   runningNode,
+  userText,
   whileClaimed,
+  whileUnused,
+  withNodeOrAlone,
 } from '../../../storage/data-directory/data-directory.ts';
 import { keepKey, keyFilesBeside, roleOfKept } from '../../../storage/data-directory/kept-keys.ts';
 import { zeroizeKeys, loadNodeKeys } from '../../../storage/data-directory/node-keys.ts';
@@ -60,12 +63,16 @@ export async function rotate(settings: NodeSettings, flags: S3dFlags<'rotate-key
   const { 'new-key': newKey, 'new-cluster-key': newClusterKey } = flags;
   if (newKey !== undefined && newClusterKey !== undefined)
     throw misuse('--new-key and --new-cluster-key are separate steps. Restart the node between them.');
-  const { outcome, notes, isUnfinished } = await withNode(settings, flags, (node) => {
+  const work = (node: KeyedNode): Promise<Result> => {
     if (newKey !== undefined) return withKey(newKey, (key) => installEncryptionKey(node, key));
     if (newClusterKey !== undefined) return withKey(newClusterKey, (key) => installClusterKey(node, key));
     return finish(node);
-  });
+  };
   const node = settings.node.id;
+  const { outcome, notes, isUnfinished } = await withNodeOrAlone(
+    dataDirectoryOf(settings.basePath, node),
+    () => withNode(settings, flags, work),
+  );
   reportEvent(flags, { node, outcome, notes }, [`node ${node}: ${outcome}`, ...notes]);
   return isUnfinished === true ? EXIT.failed : EXIT.ok;
 }
@@ -109,6 +116,8 @@ async function withKey(file: string, work: (key: Buffer) => Promise<Result>): Pr
 
 async function installEncryptionKey(node: KeyedNode, masterKey: Buffer): Promise<Result> {
   await requireClusterKeyOfDisks(pathsOf(node), node.keys);
+  // Without an environment file, this command also has to make the node switch.
+  if (node.installed === undefined) await pidToSignal(node);
   const kept = await replaceEncryptionKey(node, masterKey);
   if (node.installed !== undefined)
     return { outcome: placedText(node.settings.encryptionKeyFile, kept), notes: ['Restart the node.'] };
@@ -181,16 +190,24 @@ async function areWrappedWith(paths: readonly string[], masterKey: Uint8Array): 
   return (await Promise.all(paths.map((path) => isWrappedWith(systemFiles, path, masterKey)))).every(Boolean);
 }
 
+/** Undefined for a stopped node. Refuses a running one that this process cannot see. */
+async function pidToSignal({ directory }: KeyedNode): Promise<number | undefined> {
+  const running = await runningNode(directory);
+  if (running === undefined || running.pid !== undefined) return running?.pid;
+  const remedy = 'Run this command in the container of the node, or stop the node first';
+  throw misuse(`${directory.path} is in use by ${userText(running)}. ${remedy}.`);
+}
+
 async function rotateNode(node: KeyedNode): Promise<string> {
-  const running = await runningNode(node.directory);
-  if (running === undefined) return rotateStopped(node);
-  process.kill(running.pid, 'SIGHUP');
+  const pid = await pidToSignal(node);
+  if (pid === undefined) return whileUnused([node.directory], pathsOf(node), () => rotateStopped(node));
+  process.kill(pid, 'SIGHUP');
   const limitMs = systemClock.monotonicMs() + ANSWER_LIMIT_MS;
   while (!(await areWrappedWith(pathsOf(node), node.keys.masterKey))) {
     if (systemClock.monotonicMs() > limitMs) {
       const remedy =
         'See its log, and check that --encryption-key-file is the file that it was started with.';
-      throw new PredastoreError('store-failed', `process ${running.pid} did not take the new key. ${remedy}`);
+      throw new PredastoreError('store-failed', `process ${pid} did not take the new key. ${remedy}`);
     }
     await systemClock.sleep(POLL_MS);
   }

@@ -5,6 +5,7 @@ import { PredastoreError } from '../../../base/core/errors.ts';
 import {
   dataDirectoryOf,
   whileClaimed,
+  whileUnused,
   type DataDirectory,
 } from '../../../storage/data-directory/data-directory.ts';
 import { withStoreKeys } from '../../../storage/data-directory/node-keys.ts';
@@ -28,7 +29,9 @@ export function rebuild(settings: NodeSettings, flags: S3dFlags<'rebuild-index'>
     compare: flags.compare === true,
   };
   const run = (path: string): Promise<RebuildReport> =>
-    withStoreKeys(settings, (keys) => rebuildIndex({ ...keys, ...options, directory: path }));
+    whileUnused([directory], [path], () =>
+      withStoreKeys(settings, (keys) => rebuildIndex({ ...keys, ...options, directory: path })),
+    );
   return whileClaimed(directory, () => onDisks(directory, flags, run, describeRebuild));
 }
 

@@ -10,7 +10,7 @@ import { latestFirst } from '../../../metadata/recovery/history-order.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
 import { errorCodeOf, messageOf } from '../../../base/core/errors.ts';
 import { NODE_ID_MAX, nodeId } from '../../../base/core/ids.ts';
-import { dataDirectoryOf } from '../../../storage/data-directory/data-directory.ts';
+import { dataDirectoryOf, whileUnused } from '../../../storage/data-directory/data-directory.ts';
 import { loadNodeKeys, zeroizeKeys } from '../../../storage/data-directory/node-keys.ts';
 import { shardMetadataLines } from '../../../cluster/node-recovery/rebuild-text.ts';
 import {
@@ -74,13 +74,17 @@ async function recoverNodes(nodes: readonly NodeSettings[], flags: Flags): Promi
       loaded.push({ settings, directory, keys: await loadNodeKeys(settings, directory).catch(refuseKey) });
     }
     await becomeNodeUser(nodes, options.disks, applied);
-    const plans: RecoveryPlan[] = [];
-    for (const node of loaded) {
-      const review = { ...node, options, runtime, checks: childChecks };
-      plans.push(await planRecovery({ ...review, found: [], steps: [], losses: [] }));
-    }
-    const rebuilt = await previewRebuild(plans);
-    if (applied) for (const plan of plans) await applyRecovery(plan);
+    const directories = loaded.map(({ directory }) => directory);
+    const { plans, rebuilt } = await whileUnused(directories, options.disks, async () => {
+      const made: RecoveryPlan[] = [];
+      for (const node of loaded) {
+        const review = { ...node, options, runtime, checks: childChecks };
+        made.push(await planRecovery({ ...review, found: [], steps: [], losses: [] }));
+      }
+      const preview = await previewRebuild(made);
+      if (applied) for (const plan of made) await applyRecovery(plan);
+      return { plans: made, rebuilt: preview };
+    });
     report(flags, { applied, nodes: plans.map(documentOf), ...(rebuilt && { rebuilt }) }, [
       ...plans.flatMap((plan) => linesOf(plan, applied)),
       ...(rebuilt ? ['A rebuild gives:', ...shardMetadataLines(rebuilt), ''] : []),

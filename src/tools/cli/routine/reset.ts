@@ -39,7 +39,9 @@ import { loadConfig } from '../../../contracts/config/load-config.ts';
 import { sharedSettingsOf } from '../../../contracts/config/node-config-file.ts';
 import {
   dataDirectoryOf,
+  requireNoCommand,
   runningNode,
+  whileUnused,
   type DataDirectory,
 } from '../../../storage/data-directory/data-directory.ts';
 import { readMetadataLabel, readPointer } from '../../../storage/data-directory/metadata-location.ts';
@@ -126,9 +128,14 @@ export async function reset({ flags, environment }: Input<typeof RESET>): Promis
     await confirm(`Stop node ${node.id} and delete its data and keys permanently?`);
   }
   await stop(node);
-  // The node has written and deleted files until now.
-  const { paths, notes } = await deletionsOf(node);
-  await deleteNode(node, paths);
+  const disks = planned.paths.filter((path) => basename(path) === SEGMENTS_DIRECTORY).map(dirname);
+  const { paths, notes } = await whileUnused([node.data], disks, async () => {
+    await stopLeftoverServer(node.data.nats, { clock: systemClock, logger: silentLogger });
+    // The node has written and deleted files until now.
+    const deletions = await deletionsOf(node);
+    await deleteNode(node, deletions.paths);
+    return deletions;
+  });
   report(flags, { node: node.id, reset: true, paths, notes }, [
     `Node ${node.id} is deleted. This machine can now run "predastore join" or "predastore init".`,
     ...notes,
@@ -147,7 +154,7 @@ function interruptedDirectory(candidates: readonly string[]): string | undefined
 async function resume(directory: string, flags: Input<typeof RESET>['flags']): Promise<number> {
   const paths = await remainsIn(directory);
   const isDryRun = flags['dry-run'] === true;
-  if (!isDryRun) await deleteRemains(directory);
+  if (!isDryRun) await whileUnused(dataOf(directory), [], () => deleteRemains(directory));
   report(
     flags,
     { reset: !isDryRun, paths, notes: [] },
@@ -163,10 +170,14 @@ async function resume(directory: string, flags: Input<typeof RESET>['flags']): P
 /** The service user can write the marker, so it only selects among the entries of its own directory. */
 async function remainsIn(directory: string): Promise<readonly string[]> {
   const names = (await readFile(join(directory, MARKER_FILE), 'utf8')).split('\n');
-  const { id, basePath } = readInstalledNode(directory);
-  const data = id === undefined ? [] : [dataDirectoryOf(basePath, nodeId(id)).path];
+  const data = dataOf(directory).map(({ path }) => path);
   const settings = (await pathsIn(directory)).filter((path) => names.includes(basename(path)));
   return [...data.filter((path) => existsSync(path)), ...settings];
+}
+
+function dataOf(directory: string): readonly DataDirectory[] {
+  const { id, basePath } = readInstalledNode(directory);
+  return id === undefined ? [] : [dataDirectoryOf(basePath, nodeId(id))];
 }
 
 /** A node that was down during its removal has an outdated record, so the cluster is asked. */
@@ -256,16 +267,16 @@ async function outsideDeletionsOf(node: RemovedNode): Promise<Deletions> {
 }
 
 async function stop({ directory, basePath, data }: RemovedNode): Promise<void> {
+  await requireNoCommand(data);
   if (directory === SYSTEM_DIRECTORIES.config)
     await (await findSystemService(thisSystem, basePath)).unit?.stop();
   const running = await runningNode(data);
-  if (running !== undefined)
+  if (running?.pid !== undefined)
     await endProcess(running, {
       clock: systemClock,
       mayGoOn: (waitedMs) => waitedMs < STOP_MS_MAX,
       afterKillMsMax: STOP_MS_MAX,
     });
-  await stopLeftoverServer(data.nats, { clock: systemClock, logger: silentLogger });
 }
 
 async function deleteNode({ data, directory }: RemovedNode, paths: readonly string[]): Promise<void> {
