@@ -28,6 +28,7 @@ import { ReplicaWatch } from './log/replica-watch.ts';
 import { StreamTrust } from './log/stream-trust.ts';
 import { ViewFeed } from './log/view-feed.ts';
 import { isWorthReopening, openStreams, replicasOf, type StreamsOptions } from './open-streams.ts';
+import { BlobPins } from './quorum/blob-pins.ts';
 import { DeletionQuorum } from './quorum/deletion-quorum.ts';
 import { ViewComparison } from './quorum/view-comparison.ts';
 import { TemporaryView } from './recovery/temporary-view.ts';
@@ -149,6 +150,7 @@ async function openPlane(
     isWorthReopening: () => isWorthReopening(options, admin, view),
     comparison,
     deletions: new DeletionQuorum({ ...options, view, feed, log }),
+    pins: new BlobPins({ ...options, view }),
     truncation: new StreamTruncation({
       ...options,
       log,

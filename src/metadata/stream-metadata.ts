@@ -36,6 +36,7 @@ import { StreamMessages } from './log/stream-messages.ts';
 import { VersionKeeper } from './tables/version-keeper.ts';
 import { ViewFollower, type FollowerParts } from './recovery/view-follower.ts';
 import { QuotaGate } from './quota/quota-gate.ts';
+import type { BlobPins } from './quorum/blob-pins.ts';
 import type { DeletionQuorum } from './quorum/deletion-quorum.ts';
 import type { ViewComparison } from './quorum/view-comparison.ts';
 import type { RecordKind } from './records/record-kind.ts';
@@ -138,6 +139,7 @@ export interface PlaneParts
   readonly maintenance: ViewMaintenance;
   readonly comparison: ViewComparison;
   readonly deletions: DeletionQuorum;
+  readonly pins: BlobPins;
   readonly truncation: Pick<StreamTruncation, 'run' | 'look' | 'truncateThrough'>;
   readonly durability: Durability;
   readonly isWorthReopening: () => Promise<boolean>;
@@ -167,6 +169,7 @@ export class StreamMetadata {
   readonly providers: ProviderTable;
   readonly revokedSessions: RevokedSessions;
   readonly blobs: BlobLedger;
+  readonly pins: BlobPins;
   readonly messages: StreamMessages;
   readonly lineage: StreamLineage;
   readonly viewExport: ViewExport;
@@ -188,6 +191,7 @@ export class StreamMetadata {
     const { log, view, feed, clock, admin, room } = parts;
     this.#parts = parts;
     this.room = room;
+    this.pins = parts.pins;
     setMaxListeners(0, this.#closing.signal);
     const tables: TableParts = {
       log,
@@ -462,6 +466,12 @@ export class StreamMetadata {
     return this.#reclaimClock.graceLeftMs(queuedMs, graceMs);
   }
 
+  /** Lets the grace of these entries begin again. */
+  postponeReclaim(ids: readonly string[]): Promise<void> {
+    const { view, clock } = this.#parts;
+    return view.reclaim.postpone(ids, clock.nowMs());
+  }
+
   async reclaimed(ids: readonly string[]): Promise<void> {
     const { view, feed } = this.#parts;
     await view.reclaim.remove(ids);
@@ -570,6 +580,7 @@ export class StreamMetadata {
     disks.close();
     comparison.close();
     deletions.close();
+    this.pins.close();
     await this.#sender.close();
     await feed.close();
     await view.close();

@@ -371,8 +371,9 @@ export class NodeServices {
     const logger = this.#runtime.logger.child({ part: 'reclaimer' });
     const graceMs = (): number => config.reclaim.graceMs;
     const timing = { graceMs, intervalMs: RECLAIM_INTERVAL_MS, isPaused: disks.pausesReclaim };
+    const { isOnFullDisk } = disks;
     await this.#parts.run('reclaimer', () =>
-      startReclaimer({ self, metadata, shards, ...timing, clock, logger, metrics }),
+      startReclaimer({ self, metadata, shards, isOnFullDisk, ...timing, clock, logger, metrics }),
     );
   }
 

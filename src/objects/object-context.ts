@@ -5,6 +5,7 @@ import type { KeyLocks } from '../base/platform/key-locks.ts';
 import type { ChangeHolds } from '../metadata/leases/change-holds.ts';
 import type { KmsSecrets } from './customer-key.ts';
 import type { MetadataStore } from '../metadata/metadata-store.ts';
+import type { BlobPins } from '../metadata/quorum/blob-pins.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import type { ErasureCode } from '../storage/shards/erasure/reed-solomon.ts';
@@ -42,6 +43,8 @@ export interface BlobContext extends Pick<Runtime, 'clock' | 'logger' | 'random'
   readonly shards: ShardClient;
   /** Shared by the whole process. */
   readonly bodyTurns: Pick<BodyTurns, 'begin'>;
+  /** Absent: only the reclaim grace protects a running read. */
+  readonly pins?: Pick<BlobPins, 'pin'>;
   /** Receives reports of shards that are missing or unreadable on their node. */
   readonly damage?: Pick<DamageReports, 'report'>;
 }

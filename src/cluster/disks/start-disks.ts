@@ -10,6 +10,7 @@ import { isS3Error } from '../../contracts/s3-errors.ts';
 import { DISK_KINDS, type DiskKind, type DiskChoice } from '../../base/core/disk-kind.ts';
 import { invalidConfig, messageOf, wrapError } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
+import type { ShardKey } from '../../base/core/shard-key.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
 import { WaitingBytes } from './waiting-bytes.ts';
@@ -21,6 +22,7 @@ import { startDiskMetadata, type DiskMetadata, type DiskMetadataPlan } from './d
 import { clusterFingerprint } from '../../storage/disks/disk-records.ts';
 import {
   disksStatusWithRoom,
+  isOnFullDisk,
   kindSpace,
   type DisksStatus,
   type KindSpace,
@@ -71,6 +73,7 @@ export interface RunningDisks {
   readonly keyDisks: () => readonly KeyDisk[];
   readonly untilMirrored: () => Promise<void>;
   readonly pausesReclaim: () => boolean;
+  readonly isOnFullDisk: (key: ShardKey) => boolean;
   /** Whether the ring has the last change of the disks. */
   readonly arePublished: () => boolean;
   readonly answer: DiskAdmin['answer'];
@@ -148,7 +151,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     held: histories,
     scrubMirrors: (signal) => mirrors.scrub(signal),
     ...placesOfKeys(disks, mirrors),
-    pausesReclaim: () => mirrors.pausesReclaim,
+    ...reclaimConditions(disks, mirrors),
     arePublished: () => plan.weights.isPublished,
     answer: (request) => admin.answer(request),
     connect: (parts) => {
@@ -164,6 +167,13 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
       await disks.store.close();
     },
   };
+}
+
+function reclaimConditions(
+  disks: NodeDisks,
+  mirrors: DiskMetadata['mirrors'],
+): Pick<RunningDisks, 'pausesReclaim' | 'isOnFullDisk'> {
+  return { pausesReclaim: () => mirrors.pausesReclaim, isOnFullDisk: (key) => isOnFullDisk(disks, key) };
 }
 
 function startMeasurements(

@@ -33,6 +33,7 @@ const DIGEST_BYTES = 16;
 /** Longer than what follows the write id in the row key of a holder. */
 const HOLDER_BYTES = DIGEST_BYTES + 1;
 const QUEUE_KEY_BYTES = 20;
+const TIME_BYTES = 8;
 /** The id under which unreadable records are counted. No write has it. */
 export const UNREADABLE = 'f'.repeat(32) as WriteId;
 
@@ -80,6 +81,13 @@ export function queueKey(queuedMs: number, revision: number, place: number): Buf
   key.writeBigUInt64BE(BigInt(revision), 8);
   key.writeUInt32BE(place, 16);
   return key;
+}
+
+/** The key of the same row with another date. */
+export function redatedKey(key: Buffer, queuedMs: number): Buffer {
+  const redated = queueKey(queuedMs, 0, 0);
+  key.copy(redated, TIME_BYTES, TIME_BYTES);
+  return redated;
 }
 
 /** When the row of this key was queued. */

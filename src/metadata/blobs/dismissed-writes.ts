@@ -7,12 +7,11 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import { writeIdBytes, type WriteId } from '../../base/core/ids.ts';
 import type { ViewEdit } from '../rows/view-store.ts';
 import type { ViewTables } from '../rows/view-tables.ts';
-import { queuedBlob, queueKey, queueRow, readReference, referenceIn } from './blob-references.ts';
+import { queuedBlob, queueKey, queueRow, readReference, redatedKey, referenceIn } from './blob-references.ts';
 
 const NEVER_MS = Number.MAX_SAFE_INTEGER;
 /** No reader uses these blobs, so they need no grace period of their own. */
 const LONG_AGO_MS = 1;
-const TIME_BYTES = 8;
 const BATCH_ROWS = 500;
 
 interface QueueView {
@@ -58,8 +57,7 @@ export async function releaseDismissed(view: QueueView): Promise<void> {
       for (const { key, blob } of rows) {
         reclaim.set(key, undefined);
         if (referenceIn(references.get(writeIdBytes(blob.write))).queued?.equals(key) !== true) continue;
-        const due = queueKey(LONG_AGO_MS, 0, 0);
-        key.copy(due, TIME_BYTES, TIME_BYTES);
+        const due = redatedKey(key, LONG_AGO_MS);
         reclaim.set(due, queueRow(blob));
         references.set(writeIdBytes(blob.write), due);
       }

@@ -1,5 +1,5 @@
-// Reads and removes entries of the reclaim queue, where unreferenced blobs wait for their grace period to
-// end.
+// Reads, postpones and removes entries of the reclaim queue, where unreferenced blobs wait for their
+// grace period to end.
 //
 // blob-references.ts adds an entry in the transaction that removes the last reference, so a crash can neither
 // lose an entry nor leave a wrong one.
@@ -19,7 +19,9 @@ import {
   queuedBlob,
   queuedMsOf,
   queueKey,
+  queueRow,
   readReference,
+  redatedKey,
   referenceIn,
 } from './blob-references.ts';
 import { nextTurn, type Clock } from '../../base/platform/clock.ts';
@@ -115,15 +117,28 @@ export class ReclaimQueue {
    * count.
    */
   remove(ids: readonly string[]): Promise<void> {
+    return this.#replace(ids, () => undefined);
+  }
+
+  /** Gives entries a new date, which moves them to the end of the queue. They keep their revision. */
+  postpone(ids: readonly string[], nowMs: number): Promise<void> {
+    return this.#replace(ids, (key) => redatedKey(key, nowMs));
+  }
+
+  /** Moves each row to the key that `nextKey` returns, or removes it. */
+  #replace(ids: readonly string[], nextKey: (key: Buffer) => Buffer | undefined): Promise<void> {
     const keys = ids.filter((id) => ID_PATTERN.test(id)).map((id) => Buffer.from(id, 'hex'));
     return this.#view.update(({ reclaim, references }) => {
       for (const key of keys) {
         const row = reclaim.get(key);
-        const write = row && this.#readable(key, row, this.#logger)?.write;
+        const blob = row && this.#readable(key, row, this.#logger);
         reclaim.set(key, undefined);
-        if (write === undefined) continue;
-        const { queued } = referenceIn(references.get(writeIdBytes(write)));
-        if (queued?.equals(key) === true) references.set(writeIdBytes(write), undefined);
+        if (blob === undefined) continue;
+        const { queued } = referenceIn(references.get(writeIdBytes(blob.write)));
+        if (queued?.equals(key) !== true) continue;
+        const next = nextKey(key);
+        if (next !== undefined) reclaim.set(next, queueRow(blob));
+        references.set(writeIdBytes(blob.write), next);
       }
       return undefined;
     });

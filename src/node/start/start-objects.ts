@@ -65,6 +65,7 @@ function createObjectContext(
     rules: config,
     ring,
     holds: metadata.leases.holds,
+    pins: metadata.pins,
     turns: new KeyLocks(),
     kmsSecrets,
     replicationClaims: new ReplicationClaims(),

@@ -16,6 +16,7 @@
 //      Nothing is deleted either while the gate is closed for another cause.
 //   3. Shards in the reclaim queue are left alone.
 //   4. A quorum of views confirms that a shard is unreferenced before it is deleted.
+//   5. A shard stays while a running read has pinned its blob: the read may know only its old place.
 
 import { type ShardKey, shardKeyText } from '../../base/core/shard-key.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
@@ -347,6 +348,12 @@ export class Orphans {
     return keys.filter((_key, at) => uses[at] === 'unused');
   }
 
+  async #unpinned(keys: readonly ShardKey[]): Promise<readonly ShardKey[]> {
+    const writes = keys.map(({ writeId }) => writeId);
+    const pinned = await this.#context.metadata.pins.pinnedAmong(writes, this.#stopping);
+    return keys.filter(({ writeId }) => !pinned.has(writeId));
+  }
+
   async #collectDue(): Promise<void> {
     const { clock, metadata } = this.#context;
     if (this.#isAdmitted()) await metadata.blobs.releaseDismissed();
@@ -354,9 +361,9 @@ export class Orphans {
       ({ sinceMs }) => clock.monotonicMs() - sinceMs >= this.#graceMs,
     );
     for (let at = 0; at < due.length && !this.#stopping.aborted; at += DELETE_KEYS) {
+      const batch = await this.#unpinned(due.slice(at, at + DELETE_KEYS).map(({ key }) => key));
       await metadata.blobs.catchUp();
       if (!metadata.blobs.complete || !this.#isAdmitted()) return;
-      const batch = due.slice(at, at + DELETE_KEYS).map(({ key }) => key);
       const candidates = await this.#unused(batch);
       if (!(await this.#markAsOrphans(candidates))) return;
       const unused = await metadata.confirmUnused(await this.#unused(candidates));

@@ -1,8 +1,8 @@
 // Deletes the shards of blobs that no record references any more, as listed by the view's reclaim queue.
 //
-// Each node deletes only its own shards, after a grace period that lets readers of an old record finish. An
-// entry leaves the queue only after the deletion is durable, so a crash can repeat a deletion but not skip
-// one.
+// Each node deletes only its own shards, after a grace period. A blob that a running read has pinned then
+// waits for another grace period at the end of the queue, so it delays no other blob. An entry leaves the
+// queue only after the deletion is durable, so a crash can repeat a deletion but not skip one.
 
 import type { NodeId } from '../../base/core/ids.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
@@ -15,7 +15,10 @@ import type { ShardClient } from '../../storage/shards/shard-client.ts';
 
 export interface ReclaimerOptions extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly self: NodeId;
-  readonly metadata: Pick<MetadataPlane, 'reclaimable' | 'confirmUnused' | 'reclaimed'>;
+  readonly metadata: Pick<
+    MetadataPlane,
+    'reclaimable' | 'pins' | 'postponeReclaim' | 'confirmUnused' | 'reclaimed'
+  >;
   readonly shards: Pick<ShardClient, 'remove'>;
   /** How long a replaced blob is kept for readers that found it in an older record. */
   readonly graceMs: number | (() => number);
@@ -23,6 +26,8 @@ export interface ReclaimerOptions extends Pick<Runtime, 'clock' | 'logger' | 'me
   readonly intervalMs: number;
   /** True while a metadata mirror that is behind may still name the blobs. Default: never. */
   readonly isPaused?: () => boolean;
+  /** A pin does not keep such a shard, because deleting objects must make room. Default: none is. */
+  readonly isOnFullDisk?: (key: ShardKey) => boolean;
 }
 
 export interface Reclaimer {
@@ -49,13 +54,18 @@ export function startReclaimer(options: ReclaimerOptions): Reclaimer {
     name: 'reclaiming replaced shards',
     clock: options.clock,
     intervalMs: options.intervalMs,
-    step: async () => ((await reclaimDue(options, (shards) => reclaimed.add(shards))) ? AT_ONCE : undefined),
+    step: async ({ interrupted }: Task) =>
+      (await reclaimDue(options, (shards) => reclaimed.add(shards), interrupted)) ? AT_ONCE : undefined,
     onFailure: (reason) => options.logger.warn('reclaiming failed; it will be tried again', { reason }),
   }).start(options.logger);
 }
 
 /** True if more entries may be due already. */
-async function reclaimDue(options: ReclaimerOptions, count: (shards: number) => void): Promise<boolean> {
+async function reclaimDue(
+  options: ReclaimerOptions,
+  count: (shards: number) => void,
+  stopping: AbortSignal,
+): Promise<boolean> {
   if (options.isPaused?.() === true) return false;
   const graceMs = typeof options.graceMs === 'number' ? options.graceMs : options.graceMs();
   const limit = BATCHES_AT_ONCE * BATCH_ENTRIES;
@@ -63,13 +73,35 @@ async function reclaimDue(options: ReclaimerOptions, count: (shards: number) => 
   const updates = new Limiter(VIEW_UPDATES_AT_ONCE, BATCHES_AT_ONCE);
   const batches = Array.from({ length: Math.ceil(entries.length / BATCH_ENTRIES) }, async (_, at) => {
     const batch = entries.slice(at * BATCH_ENTRIES, (at + 1) * BATCH_ENTRIES);
-    count(await deleteShards(options, batch));
-    await updates.run(() => options.metadata.reclaimed(batch.map(({ id }) => id)));
+    const pinned = await pinnedIds(options, batch, stopping);
+    const free = batch.filter(({ id }) => !pinned.has(id));
+    count(await deleteShards(options, free));
+    await updates.run(async () => {
+      if (pinned.size > 0) await options.metadata.postponeReclaim([...pinned]);
+      await options.metadata.reclaimed(free.map(({ id }) => id));
+    });
   });
   // No batch may still run when the next step reads the queue.
   await Promise.allSettled(batches);
   await Promise.all(batches);
   return entries.length >= BATCH_ENTRIES;
+}
+
+/** The entries with a shard on this node that a running read keeps. */
+async function pinnedIds(
+  { self, metadata, isOnFullDisk = () => false }: ReclaimerOptions,
+  entries: readonly ReclaimEntry[],
+  stopping: AbortSignal,
+): Promise<ReadonlySet<string>> {
+  const own = entries.filter(({ blob }) => blob.nodes.includes(self));
+  const pinned = await metadata.pins.pinnedAmong(
+    own.map(({ blob }) => blob.write),
+    stopping,
+  );
+  const kept = own.filter(
+    (entry) => pinned.has(entry.blob.write) && !ownShards(entry, self).some(isOnFullDisk),
+  );
+  return new Set(kept.map(({ id }) => id));
 }
 
 async function deleteShards(options: ReclaimerOptions, entries: readonly ReclaimEntry[]): Promise<number> {

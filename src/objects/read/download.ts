@@ -7,8 +7,9 @@
 //
 // Invariants:
 //   D1. Reading on demand needs no more than the reservation made at admission, so every download can finish.
-//   D2. Only open shards outlive the reclaim grace. A download whose object is replaced therefore opens its
-//       shards and keeps them open, if the budget has room.
+//   D2. A download pins its blobs until it ends, so they outlive the reclaim grace.
+//   D3. A full disk and nodes up to 0.8.0 ignore pins, and keep only open shards. A download whose object is
+//       replaced therefore also opens its shards and keeps them open, if the budget has room.
 
 import {
   SHORT_BODY_BYTES_MAX,
@@ -34,6 +35,7 @@ import {
 import type { FollowedBlobs } from './followed-blobs.ts';
 import type { CachedReads } from './cache/cached-reads.ts';
 import {
+  openPinnedRange,
   openRange,
   readRangeWith,
   type BlobReader,
@@ -42,6 +44,7 @@ import {
 } from './open-range.ts';
 import { readBlob } from './short-read.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
+import type { BlobPin } from '../../metadata/quorum/blob-pins.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
 
@@ -52,7 +55,7 @@ export interface DownloadPlan {
   readonly followed?: FollowedBlobs;
   /** Absent for the node's own reads, whose number is limited where they are made. */
   readonly admission: BodyAdmission | undefined;
-  /** Absent if the read must come from shards. */
+  /** Absent if the read must come from shards, as it does without `admission`. */
   readonly cache?: { readonly reads: CachedReads; readonly account: string } | undefined;
   /** Whether the shards may be deleted. Never throws. */
   readonly isReplaced: () => boolean;
@@ -74,7 +77,7 @@ const ABANDONED_MS = 3 * STREAM_PROGRESS_TIMEOUT_MS;
 /** Like `openRange`, within the memory budget. Throws `overloaded` when the budget has no room. */
 export function openDownload(context: BlobContext, plan: DownloadPlan): MaybePromise<OpenRange> {
   const { range, admission } = plan;
-  if (admission === undefined) return openFirst(context, plan, range.end);
+  if (admission === undefined) return openRange(context, plan.blobs, range, plan.followed);
   if (range.end - range.start > CELL_BYTES) return openReserved(context, plan, admission);
   // A body this short takes no more memory than its connection.
   return readRangeWith(readerOf(context, plan), plan.blobs, range, plan.followed);
@@ -124,7 +127,7 @@ async function openReserved(
 async function openFirst(context: BlobContext, plan: DownloadPlan, end: number): Promise<OpenRange> {
   const { blobs, range, followed, cache } = plan;
   if (cache === undefined || end < range.end || range.end - range.start > SHORT_BODY_BYTES_MAX)
-    return openRange(context, blobs, { start: range.start, end }, followed);
+    return openPinnedRange(context, blobs, { start: range.start, end }, followed);
   return readRangeWith(readerOf(context, plan), blobs, range, followed);
 }
 
@@ -151,6 +154,7 @@ class Download implements OutgoingBody {
   readonly #parts: DownloadParts;
   readonly #clock: TimeoutClock;
   readonly #end: number;
+  readonly #pin: BlobPin | undefined;
   #source: Source | undefined;
   #position: number;
   /** The last two, which the reader may still be sending. */
@@ -173,6 +177,7 @@ class Download implements OutgoingBody {
     this.#parts = parts;
     this.#clock = lagFree(parts.context.clock);
     this.#end = end;
+    this.#pin = parts.context.pins?.pin(parts.plan.followed ?? parts.plan);
     this.#source = source;
     this.#position = start;
     this.#takenMs = this.#clock.monotonicMs();
@@ -227,6 +232,7 @@ class Download implements OutgoingBody {
     const window = await (await source.body).take(limitBytes);
     this.#windows = [...this.#windows.slice(-1), window];
     this.#position += window.length;
+    this.#pin?.renew();
     if (this.#position === source.end) this.#source = undefined;
     if (this.#position === this.#end) this.#close();
     return window;
@@ -255,7 +261,7 @@ class Download implements OutgoingBody {
   #open(readsAhead: boolean): Source {
     const { context, plan, cipher } = this.#parts;
     const end = readsAhead ? this.#end : Math.min(this.#end, cellEndAfter(this.#position));
-    const body = openRange(context, plan.blobs, { start: this.#position, end }, plan.followed).then(
+    const body = openPinnedRange(context, plan.blobs, { start: this.#position, end }, plan.followed).then(
       (opened) => {
         if (opened.kind === 'open') return opened.read(cipher);
         throw new PredastoreError('shards-unavailable', 'the object was deleted while it was read');
@@ -321,6 +327,7 @@ class Download implements OutgoingBody {
 
   #close(): void {
     this.#isClosed = true;
+    this.#pin?.release();
     this.#timer.cancel();
     this.#closeSource();
     if (!this.#isRetained) this.#parts.reservation.release();

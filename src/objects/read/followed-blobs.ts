@@ -1,5 +1,5 @@
-// Lets a running read continue after its object was re-encoded and the old shards were deleted, also if the
-// object has been renamed.
+// Lets a running read continue after its object was re-encoded or moved and the old shards were deleted, also
+// if the object has been renamed.
 //
 // Invariant: `blobs` always begins with the bytes that the read began with. It is replaced only by blobs that
 // begin with the same origins, so a read never continues with another object that took the name.

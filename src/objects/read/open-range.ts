@@ -19,6 +19,7 @@ import type { BlobBytes } from './short-read.ts';
 import type { FollowedBlobs } from './followed-blobs.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
+import type { BlobPin } from '../../metadata/quorum/blob-pins.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
 
@@ -39,15 +40,38 @@ export type OpenRange = OpenShards | { readonly kind: 'gone' };
 
 /**
  * Opens the shards of the first blob; those of the later ones are opened when their turn comes. With
- * `followed`, the read survives a re-encoding of the blobs, and their merging by appends.
+ * `followed`, the read survives a re-encoding of the blobs, and their merging by appends. The blobs are
+ * pinned until the body ends, fails or is closed.
  */
-export function openRange(
+export async function openRange(
   context: BlobContext,
   blobs: readonly BlobRecord[],
   range: ByteRange,
   followed?: FollowedBlobs,
 ): Promise<OpenRange> {
-  return openRangeWith((...read) => openBlob(context, ...read), blobs, range, followed);
+  const pin = context.pins?.pin(followed ?? { blobs });
+  try {
+    const opened = await openRangeWith(
+      (...read) => openBlob(context, ...read),
+      { blobs, range, followed },
+      pin,
+    );
+    if (opened.kind === 'gone' || range.start === range.end) pin?.release();
+    return opened;
+  } catch (error) {
+    pin?.release();
+    throw error;
+  }
+}
+
+/** Like `openRange`, for a caller that has its own pin. */
+export function openPinnedRange(
+  context: BlobContext,
+  blobs: readonly BlobRecord[],
+  range: ByteRange,
+  followed?: FollowedBlobs,
+): Promise<OpenRange> {
+  return openRangeWith((...read) => openBlob(context, ...read), { blobs, range, followed });
 }
 
 type BlobSource<Outcome> = (blob: BlobRecord, range: ByteRange, findSuccessor?: FindSuccessor) => Outcome;
@@ -63,7 +87,8 @@ export function readRangeWith(
 ): MaybePromise<OpenRange> {
   const parts = partsOf(blobs, range);
   const [part] = parts;
-  if (part === undefined || parts.length > 1) return openRangeWith(openerOf(reader), blobs, range, followed);
+  if (part === undefined || parts.length > 1)
+    return openRangeWith(openerOf(reader), { blobs, range, followed });
   return whenResolved(openPart(reader, part, followed), (outcome): OpenRange => {
     if (outcome.kind === 'gone') return outcome;
     const { bytes, degradedShards } = outcome;
@@ -92,11 +117,16 @@ function openerOf(reader: BlobReader): BlobOpener {
 
 function nothing(): void {}
 
+interface WantedRange {
+  readonly blobs: readonly BlobRecord[];
+  readonly range: ByteRange;
+  readonly followed: FollowedBlobs | undefined;
+}
+
 async function openRangeWith(
   open: BlobOpener,
-  blobs: readonly BlobRecord[],
-  range: ByteRange,
-  followed: FollowedBlobs | undefined,
+  { blobs, range, followed }: WantedRange,
+  pin?: BlobPin,
 ): Promise<OpenRange> {
   const lengthBytes = range.end - range.start;
   const [first, ...others] = partsOf(blobs, range);
@@ -104,16 +134,32 @@ async function openRangeWith(
   const opened = await openPart(open, first, followed);
   if (opened.kind === 'gone') {
     const longer = followed?.afterAppends();
-    return longer === undefined ? opened : openRangeWith(open, longer.blobs, range, longer);
+    return longer === undefined
+      ? opened
+      : openRangeWith(open, { blobs: longer.blobs, range, followed: longer }, pin);
   }
-  const { close, degradedShards } = opened;
+  const close = (): void => {
+    pin?.release();
+    opened.close();
+  };
   const read = (cipher: ObjectCipher | undefined): WindowedBody => {
     const plain = deciphered(opened.portions, first, cipher);
     const all =
       others.length === 0 ? plain : chain(open, plain, { others, cipher, followed, end: range.end });
-    return new BorrowedBufferBody(lengthBytes, releasing(all, close));
+    return new BorrowedBufferBody(lengthBytes, releasing(pin ? renewing(all, pin) : all, close));
   };
-  return { kind: 'open', degradedShards, read, close };
+  return { kind: 'open', degradedShards: opened.degradedShards, read, close };
+}
+
+async function* renewing(portions: AsyncGenerator<Portion>, pin: BlobPin): AsyncGenerator<Portion> {
+  try {
+    for await (const portion of portions) {
+      pin.renew();
+      yield portion;
+    }
+  } finally {
+    pin.release();
+  }
 }
 
 function openEmpty(): OpenShards {

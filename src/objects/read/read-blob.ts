@@ -5,7 +5,7 @@
 //   R1. `openBlob` resolves only when every shard of its first plan is open.
 //   R2. Each byte is delivered once and in order. After a failover, reading resumes at the next byte.
 //   R3. Every download is cancelled when the reader stops, for whatever reason.
-//   R4. When too few shards are left, the reader continues with the blob's re-encoded successor, if any.
+//   R4. When too few shards are left, the reader continues with the re-encoded or moved blob, if any.
 //   R5. A late or slow shard stays open until its replacement has delivered bytes, and can be used again.
 
 import { PredastoreError } from '../../base/core/errors.ts';
@@ -87,6 +87,10 @@ export async function openChosen(
   };
 }
 
+function hasSameShards(one: BlobRecord, other: BlobRecord): boolean {
+  return one.write === other.write && one.nodes.every((node, index) => node === other.nodes[index]);
+}
+
 /** Yields the bytes of a range in order, or a shard or a job to wait for. */
 type Run = Generator<Uint8Array[] | ShardSource | Promise<unknown>, void>;
 
@@ -130,7 +134,7 @@ class BlobReading {
 
   #takeSuccessor(): boolean {
     const successor = this.#findSuccessor?.();
-    if (successor === undefined || successor.write === this.#choice.blob.write) return false;
+    if (successor === undefined || hasSameShards(successor, this.#choice.blob)) return false;
     this.#choice = new ShardChoice(this.#context, successor);
     this.#late = undefined;
     return true;

@@ -3,11 +3,13 @@
 
 import { sumOf } from '../../base/core/amounts.ts';
 import type { DiskKind } from '../../base/core/disk-kind.ts';
+import type { ShardKey } from '../../base/core/shard-key.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { reserveAt, shortfallBytes } from '../placement/pool-space.ts';
 import type { StoreTotals } from '../segments/shard-store.ts';
 import type { Disk } from './disk.ts';
 import { ofKind } from './disk-kinds.ts';
+import { holds } from './disk-set.ts';
 import { capacityBytes, fileSystemName, freeableBytes, freeBytes, roomBytes } from './disk-space.ts';
 import type { NodeDisks, WaitingShards } from './node-disks.ts';
 
@@ -108,6 +110,10 @@ function statusOf(disk: Disk, node: NodeDisks, counts: Counts): DiskStatus {
 function hardwareOf({ entry, detectedKind, syncMs }: Disk): Pick<DiskStatus, 'kind' | 'sync_ms'> {
   const kind = entry.kind ?? detectedKind;
   return { ...(kind && { kind }), ...(syncMs !== undefined && { sync_ms: Math.ceil(syncMs) }) };
+}
+
+export function isOnFullDisk(node: NodeDisks, key: ShardKey): boolean {
+  return node.all.some((disk) => shortfallOf(disk, node) > 0 && !disk.isStalled && holds(disk, key));
 }
 
 function shortfallOf(disk: Disk, node: NodeDisks): number {

@@ -142,6 +142,16 @@ export const TRAFFIC: Readonly<Record<string, Action<Promise<void>>>> = {
       });
     },
   ),
+  'a download outlasts the graces': needing(
+    { fits: (shape) => !mayLackParity(shape), weight: 0.4, settings: GRACES, limitChanges: ['SMALL_BODIES'] },
+    async (context) => {
+      await finish(context);
+      await context.site.callFaults.stop();
+      await context.operator.settle();
+      await context.clients.do(({ rare }) => rare.readDeleted(COLLECTED_MS));
+      await context.untilQuiet();
+    },
+  ),
   'clients read through a node that lags': needing(
     { fits: hasThreeNodes, weight: 1.5, thorough: 0 },
     async (context) => {

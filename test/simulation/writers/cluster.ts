@@ -47,6 +47,7 @@ export class Cluster {
   readonly shards = new MemoryShards(3);
   /** Writer, then two others. */
   nodes = [];
+  areDisksFull = false;
   readonly #chance = new SeededChance(1);
   readonly servers = new SimServers(this.time, this.#chance.fork('servers'));
   readonly #directory = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'predastore-sim-'));
@@ -139,6 +140,7 @@ export class Cluster {
       time: timeOf(clock),
       erasureCode: createErasureCode,
       holds: metadata.leases.holds,
+      pins: metadata.pins,
       kmsSecrets: { secretOf: () => SECRET },
     };
     const state = { notes: { stream: metadata.blobs.stream } };
@@ -153,7 +155,12 @@ export class Cluster {
       gate: openGate(clock),
     };
     const stopping = new AbortController().signal;
-    startReclaimer({ ...common, graceMs: GRACE_MS, intervalMs: INTERVAL_MS });
+    startReclaimer({
+      ...common,
+      isOnFullDisk: () => this.areDisksFull,
+      graceMs: GRACE_MS,
+      intervalMs: INTERVAL_MS,
+    });
     void collectForever(new Orphans(maintenance, { graceMs: GRACE_MS, stopping }), clock);
     return {
       process,

@@ -71,7 +71,7 @@ export const MAINTENANCE = {
   ),
   reclaim: table('Garbage collection of overwritten and deleted objects.', {
     // The minimum protects a copy or completion that has just read a record and may still name its blobs.
-    grace_seconds: integer('Delay before their shards are deleted, so that running reads can finish.', {
+    grace_seconds: integer('Delay before their shards are deleted. A running read extends it.', {
       ...GRACE,
       min: RECLAIM_GRACE_MIN_MS / 1000,
       max: 30 * DAY_S,

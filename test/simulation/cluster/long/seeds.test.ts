@@ -57,6 +57,7 @@ const BASICS = {
     'the power is cut',
     'the links are full',
     'a follower syncs slowly',
+    'a download outlasts the graces',
   ],
 };
 

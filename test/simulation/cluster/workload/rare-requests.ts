@@ -100,6 +100,18 @@ export class RareRequests {
     await bucket.tryEverywhere('DeleteObject', bucket.object);
   }
 
+  /** The client reads nothing until long after the object was deleted. Its second blob is not open by then. */
+  async readDeleted(readsAfterMs: number): Promise<void> {
+    const { bucket, body } = await this.storeLongBody();
+    const appended = await bucket.put({ WriteOffsetBytes: body.length }, 100 * KIB);
+    const [{ bytes, error }] = await Promise.all([
+      this.#world.ask('GetObject', bucket.object, { account, readsAfterMs }),
+      systemClock.sleep(3_000).then(() => bucket.send('DeleteObject', bucket.object)),
+    ]);
+    if (bytes?.equals(Buffer.concat([body, appended.body])) !== true)
+      bucket.report(`the download has lost its data: ${error?.message}`);
+  }
+
   async #create(title: string): Promise<CaseBucket> {
     const bucket = new CaseBucket(this.#world, title);
     await bucket.create({});
