@@ -10,24 +10,35 @@ const [ROOT_AT, TRANSACTION_AT] = [136, 152];
 /** A page belongs to its file under every name. A write of it heals it, as a disk remaps a sector. */
 export class BadSectors {
   failsWrites = false;
+  /** The page cache reads so many pages as one unit, which fails as a whole. */
+  cachedPages = 1;
   #pages: { ino: number; page: number; times: number }[] = [];
 
   /** `jest.restoreAllMocks` ends the effect. */
   constructor() {
     const open = systemFiles.open.bind(systemFiles);
+    // The temporary directory may be on a file system without direct I/O.
+    const readUncached = async (path: string, at: number) => readFileSync(path).subarray(at, at + PAGE_BYTES);
+    const failure = () => Promise.reject(Object.assign(new Error('EIO: injected'), { code: 'EIO' }));
+    const hit = (ino: number, at: number, length: number, unitBytes = PAGE_BYTES) =>
+      this.#pages.filter((bad) => {
+        const start = bad.page * PAGE_BYTES - ((bad.page * PAGE_BYTES) % unitBytes);
+        return bad.ino === ino && at < start + unitBytes && start < at + length;
+      });
+    const fails = (...range: Parameters<typeof hit>) => hit(...range).some((bad) => bad.times-- > 0);
+    jest
+      .spyOn(systemFiles, 'readUncached')
+      .mockImplementation((path, at = 0) =>
+        fails(statSync(path).ino, at, PAGE_BYTES) ? failure() : readUncached(path, at),
+      );
     jest.spyOn(systemFiles, 'open').mockImplementation(async (path, mode) => {
       const file = await open(path, mode);
       const [{ ino }, pread, pwrite] = [statSync(path), file.pread.bind(file), file.pwrite.bind(file)];
-      const hit = (at: number, length: number) =>
-        this.#pages.filter(
-          (bad) => bad.ino === ino && at < (bad.page + 1) * PAGE_BYTES && bad.page * PAGE_BYTES < at + length,
-        );
-      const failure = () => Promise.reject(Object.assign(new Error('EIO: injected'), { code: 'EIO' }));
       file.pread = (into, at) =>
-        hit(at, into.length).some((bad) => bad.times-- > 0) ? failure() : pread(into, at);
+        fails(ino, at, into.length, this.cachedPages * PAGE_BYTES) ? failure() : pread(into, at);
       file.pwrite = (bytes, at) => {
         if (this.failsWrites) return failure();
-        for (const bad of hit(at, bytes.length)) bad.times = 0;
+        for (const bad of hit(ino, at, bytes.length)) bad.times = 0;
         return pwrite(bytes, at);
       };
       return file;

@@ -110,10 +110,10 @@ export interface Files {
   /** Undefined if another process has the lock (flock.ts). */
   tryLock?(path: string): Promise<Flock | undefined>;
   /**
-   * Reads the first page of a file from the device instead of the page cache, and discards it. Does nothing
-   * on a file system without direct I/O.
+   * Reads one page of a file, by default the first, from the device instead of the page cache. Resolves with
+   * undefined on a file system without direct I/O.
    */
-  readUncached?(path: string): Promise<void>;
+  readUncached?(path: string, position?: number): Promise<Buffer | undefined>;
   /** Commits a whole file system. Btrfs otherwise reports freed space only after up to 30 s. */
   syncFileSystem?(path: string): Promise<void>;
   /** The kind of the disk that holds a path; undefined if it is unknown. */
@@ -332,17 +332,20 @@ async function openNode(path: string, mode: OpenMode, directWriters: Limiter): P
 const ALIGNMENT_STEP = 8;
 
 /** Direct I/O needs aligned memory, and JavaScript hides addresses, so this tries each offset. */
-async function readUncached(path: string): Promise<void> {
+async function readUncached(path: string, position = 0): Promise<Buffer | undefined> {
   const unlessInvalid = (error: unknown): undefined => {
     if (systemCodeOf(error) !== 'EINVAL') throw error;
     return undefined;
   };
   const file = await promises.open(path, fs.constants.O_RDONLY | fs.constants.O_DIRECT).catch(unlessInvalid);
-  if (file === undefined) return;
+  if (file === undefined) return undefined;
   try {
     const memory = Buffer.alloc(2 * PAGE_BYTES);
-    for (let at = 0; at < PAGE_BYTES; at += ALIGNMENT_STEP)
-      if ((await file.read(memory, at, PAGE_BYTES, 0).catch(unlessInvalid)) !== undefined) return;
+    for (let at = 0; at < PAGE_BYTES; at += ALIGNMENT_STEP) {
+      const read = await file.read(memory, at, PAGE_BYTES, position).catch(unlessInvalid);
+      if (read !== undefined) return memory.subarray(at, at + read.bytesRead);
+    }
+    return undefined;
   } finally {
     await file.close();
   }

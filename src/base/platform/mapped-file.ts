@@ -10,7 +10,7 @@ import { areInFreePages } from './lmdb-pages.ts';
 export const ALWAYS_READ_BYTES = 64 * 1024 * 1024;
 const PIECE_BYTES = 1024 * 1024;
 /** A hard disk takes seconds to report each bad sector, so a file with more counts as unreadable. */
-const BAD_PAGES_MAX = 16;
+export const BAD_PAGES_MAX = 16;
 
 interface ReadPlan {
   /** The read ends early once this is false. */

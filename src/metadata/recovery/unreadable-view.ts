@@ -17,7 +17,8 @@ import { UNREADABLE_REMEDY, UnreadableViewError } from '../view/view-file.ts';
 import { View } from '../view/view.ts';
 
 const RETRY_MS_MIN = 2_000;
-/** A failing disk spends at most a tenth of its time on further attempts. */
+const RETRY_MS_MAX = 60_000;
+/** Between those limits, a failing disk spends a tenth of its time on further attempts. */
 const PAUSES_PER_ATTEMPT = 9;
 const NOTICE_INTERVAL_MS = 30_000;
 
@@ -82,5 +83,6 @@ export async function openWhenReadable(
 
 /** The pause after an attempt to read the view, which has begun at `startedMs`. */
 export function pauseAfterAttempt(clock: Clock, startedMs: number): number {
-  return Math.max(RETRY_MS_MIN, Math.ceil(PAUSES_PER_ATTEMPT * (clock.monotonicMs() - startedMs)));
+  const pauseMs = Math.ceil(PAUSES_PER_ATTEMPT * (clock.monotonicMs() - startedMs));
+  return Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, pauseMs));
 }

@@ -161,8 +161,8 @@ export async function keepReplaced({ directory, logger }: ViewDirectoryOptions):
 }
 
 function openCurrent(place: ViewDirectoryOptions): Promise<Opening> {
-  const bytesMax = place.followsCleanStop === true ? ALWAYS_READ_BYTES : Infinity;
-  return tryToOpen(join(place.directory, VIEW_FILE), bytesMax);
+  const readBytesMax = place.followsCleanStop === true ? ALWAYS_READ_BYTES : Infinity;
+  return tryToOpen(join(place.directory, VIEW_FILE), { readBytesMax, logger: place.logger });
 }
 
 /**

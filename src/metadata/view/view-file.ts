@@ -2,19 +2,18 @@
 //
 // LMDB maps its file and trusts the contents, so a foreign, truncated or unreadable file kills the process
 // with a signal instead of causing an error. This module therefore first checks the two meta pages and the
-// length they declare, and reads the file.
-//
-// A meta page has a page header (24 bytes), magic (4), version (4), address (8), map size (8), two tables of
-// 48 bytes (the first begins with the page size), the last page number (8) and the transaction id (8). LMDB
-// uses native byte order, and all supported platforms are little-endian.
+// length they declare, and reads the file. An unreadable page counts against it only if it holds data.
 
 import { truncate } from 'node:fs/promises';
 import { isDeviceError, messageOf, PredastoreError } from '../../base/core/errors.ts';
 import { VIEW_RESERVE_BYTES } from '../../base/core/limits.ts';
 import { systemFiles, type OpenFile } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
+import type { Logger } from '../../base/platform/log.ts';
 import { readMappedFile } from '../../base/platform/mapped-file.ts';
 import { VIEW_PAGE_BYTES } from '../rows/view-tables.ts';
+import { declaredFileBytes, readMetaPages } from './meta-pages.ts';
+import { repairUnusedPages } from './unreadable-pages.ts';
 
 export const VIEW_VERSION = 10;
 /**
@@ -29,12 +28,6 @@ export const VIEW_FILE = `view-${VIEW_VERSION}.lmdb`;
  */
 const UNWRITTEN_BYTES_MAX = 256 * VIEW_PAGE_BYTES;
 const KEPT_RESERVE_BYTES = 256 * VIEW_PAGE_BYTES;
-const META_PAGES = 2;
-const MAGIC = 0xbeefc0de;
-const MAGIC_AT = 24;
-const PAGE_SIZE_AT = MAGIC_AT + 24;
-const LAST_PAGE_AT = MAGIC_AT + 24 + 96;
-const TRANSACTION_AT = LAST_PAGE_AT + 8;
 
 export const UNREADABLE_REMEDY =
   'Check the disk. If the error persists, stop the node and run `predastore recover`';
@@ -49,42 +42,73 @@ export class UnreadableViewError extends PredastoreError {
   }
 }
 
-interface Meta {
-  readonly transaction: bigint;
-  readonly bytes: bigint;
+export interface FileCheck {
+  /** A larger view is not searched for bad sectors. Default: no limit. */
+  readonly readBytesMax?: number;
+  /** Reports repairs. */
+  readonly logger?: Logger;
 }
 
 /**
  * Returns true for a file that LMDB can open safely, an empty file or a missing one. A harmlessly short file
  * is extended with zeros, because reading past its end would kill the process. If those pages held data,
  * reading them is then an ordinary error. Rejects with UnreadableViewError if the disk cannot read a page in
- * use, which is not tested for a view above `readBytesMax`.
+ * use. Other unreadable pages are written again, so nothing may have the view open.
  */
-export async function canBeOpened(path: string, readBytesMax = Infinity): Promise<boolean> {
+export async function canBeOpened(
+  path: string,
+  { readBytesMax = Infinity, logger }: FileCheck = {},
+): Promise<boolean> {
   // Other errors, such as a lack of descriptors or permissions, are no evidence against the file.
   const file = await ifExists(systemFiles.open(path, 'read'));
   if (file === undefined) return true;
   try {
-    const size = await file.sizeBytes();
-    if (size === 0) return true;
-    await requireReadable(file, path, META_PAGES * VIEW_PAGE_BYTES);
-    const bytes = Number(declaredFileBytes(await readMetaPages(file)) ?? Infinity);
-    if (size + UNWRITTEN_BYTES_MAX < bytes) return false;
-    if (bytes <= readBytesMax) await requireReadable(file, path, bytes);
-    if (size < bytes) await truncate(path, bytes);
-    return true;
+    return await checkFile(file, path, { readBytesMax, skipsFreePages: false }).catch(
+      async (error: unknown) => {
+        if (!isDeviceError(error)) throw error;
+        await repair(path, logger);
+        return checkFile(file, path, { readBytesMax, skipsFreePages: true });
+      },
+    );
+  } catch (error) {
+    if (!isDeviceError(error)) throw error;
+    throw new UnreadableViewError(`the disk cannot read ${path} (${messageOf(error)})`, error);
   } finally {
     await file.close();
   }
 }
 
-async function requireReadable(file: OpenFile, path: string, bytes: number): Promise<void> {
-  try {
-    await readMappedFile(file, bytes, { isBackwards: true });
-  } catch (error) {
-    if (!isDeviceError(error)) throw error;
-    throw new UnreadableViewError(`the disk cannot read ${path} (${messageOf(error)})`, error);
-  }
+async function checkFile(
+  file: OpenFile,
+  path: string,
+  { readBytesMax, skipsFreePages }: { readonly readBytesMax: number; readonly skipsFreePages: boolean },
+): Promise<boolean> {
+  const size = await file.sizeBytes();
+  if (size === 0) return true;
+  const bytes = Number(declaredFileBytes(await readMetaPages(file)) ?? Infinity);
+  if (size + UNWRITTEN_BYTES_MAX < bytes) return false;
+  if (bytes <= readBytesMax) await readMappedFile(file, bytes, { isBackwards: true, skipsFreePages });
+  if (size < bytes) await truncate(path, bytes);
+  return true;
+}
+
+/** A failure is only logged, because the view may be usable without the repair. */
+function repair(path: string, logger: Logger | undefined): Promise<void> {
+  return repairUnusedPages(path).then(
+    (pages) => {
+      if (pages > 0)
+        logger?.warn('Rewrote unreadable pages of the metadata view that held no data. Check the disk.', {
+          path,
+          pages,
+        });
+    },
+    (error: unknown) => {
+      logger?.warn('Cannot repair the unreadable pages of the metadata view', {
+        path,
+        reason: messageOf(error),
+      });
+    },
+  );
 }
 
 /**
@@ -104,28 +128,4 @@ export async function releaseViewReserve(path: string): Promise<void> {
   } finally {
     await file.close();
   }
-}
-
-/** A short file is padded with zeros, which are not a valid meta page. */
-export async function readMetaPages(file: Pick<OpenFile, 'pread'>): Promise<Buffer> {
-  const pages = Buffer.alloc(META_PAGES * VIEW_PAGE_BYTES);
-  await file.pread(pages, 0);
-  return pages;
-}
-
-/** The file length that the meta pages declare; undefined if they are invalid. */
-export function declaredFileBytes(metaPages: Buffer): bigint | undefined {
-  const first = readMeta(metaPages.subarray(0, VIEW_PAGE_BYTES));
-  const second = readMeta(metaPages.subarray(VIEW_PAGE_BYTES));
-  if (first === undefined || second === undefined) return undefined;
-  return first.transaction > second.transaction ? first.bytes : second.bytes;
-}
-
-function readMeta(page: Buffer): Meta | undefined {
-  if (page.readUInt32LE(MAGIC_AT) !== MAGIC || page.readUInt32LE(PAGE_SIZE_AT) !== VIEW_PAGE_BYTES)
-    return undefined;
-  return {
-    transaction: page.readBigUInt64LE(TRANSACTION_AT),
-    bytes: (page.readBigUInt64LE(LAST_PAGE_AT) + 1n) * BigInt(VIEW_PAGE_BYTES),
-  };
 }

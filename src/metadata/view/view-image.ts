@@ -5,10 +5,12 @@
 // of the whole file would double the disk space and delay every other fsync. An open snapshot makes the file
 // grow with every change, however, so a slow reader is switched to such a copy (`copyAway`).
 
-import { PredastoreError } from '../../base/core/errors.ts';
-import { systemFiles, type OpenFile } from '../../base/platform/files.ts';
+import { isDeviceError, PredastoreError } from '../../base/core/errors.ts';
+import { PAGE_BYTES, systemFiles, type OpenFile } from '../../base/platform/files.ts';
+import { areInFreePages } from '../../base/platform/lmdb-pages.ts';
+import { BAD_PAGES_MAX } from '../../base/platform/mapped-file.ts';
 import type { SpaceAccount } from '../../base/platform/space-account.ts';
-import { declaredFileBytes, readMetaPages } from './view-file.ts';
+import { declaredFileBytes, readMetaPages } from './meta-pages.ts';
 
 const META_READS_MAX = 100;
 const COPIED_AT_ONCE_BYTES = 1024 * 1024;
@@ -18,6 +20,8 @@ export class ViewImage {
   #file: OpenFile;
   readonly #metaPages: Uint8Array;
   readonly #release: () => void;
+  /** The positions of the free pages that the disk has failed to read. */
+  readonly #skipped = new Set<number>();
   #isClosed = false;
 
   private constructor(file: OpenFile, metaPages: Buffer, release: () => void) {
@@ -38,8 +42,38 @@ export class ViewImage {
     }
   }
 
-  /** Fills `into` with what is at `offset`; fewer bytes at the end only. */
+  /** Fills `into` with what is at `offset`; fewer bytes at the end only. An unreadable free page is zeros. */
   async read(into: Uint8Array, offset: number): Promise<number> {
+    return this.#readExactly(into, offset).catch((error: unknown) => {
+      if (!isDeviceError(error)) throw error;
+      return this.#readByPage(into.subarray(0, Math.max(0, this.bytes - offset)), offset);
+    });
+  }
+
+  async #readByPage(into: Uint8Array, offset: number): Promise<number> {
+    for (let page = offset - (offset % PAGE_BYTES); page < offset + into.length; page += PAGE_BYTES) {
+      const part = into.subarray(Math.max(0, page - offset), page + PAGE_BYTES - offset);
+      await this.#readExactly(part, Math.max(page, offset)).catch(async (error: unknown) => {
+        if (!isDeviceError(error) || !(await this.#maySkip(page))) throw error;
+        part.fill(0);
+      });
+    }
+    return into.length;
+  }
+
+  /** The meta pages of the image decide, because later transactions free pages that the image needs. */
+  async #maySkip(position: number): Promise<boolean> {
+    const image = { pread: (into: Uint8Array, offset: number) => this.#readExactly(into, offset) };
+    if (
+      !this.#skipped.has(position) &&
+      this.#skipped.size < BAD_PAGES_MAX &&
+      (await areInFreePages(image, [position]))
+    )
+      this.#skipped.add(position);
+    return this.#skipped.has(position);
+  }
+
+  async #readExactly(into: Uint8Array, offset: number): Promise<number> {
     const part = into.subarray(0, Math.max(0, this.bytes - offset));
     // Free pages at the end may not have been written yet.
     part.fill(0, await this.#file.pread(part, offset));

@@ -86,18 +86,34 @@ export class ViewMaintenance {
     if (isReadable) await this.#parts.view.check(signal);
   }
 
-  /** Preloads the view. If the disk cannot read it, the view counts as damaged and the result is false. */
+  /**
+   * Preloads the view. If the disk cannot read a page with data, the view counts as damaged and the result is
+   * false.
+   */
   async warm(signal: AbortSignal): Promise<boolean> {
     const { view, logger } = this.#parts;
     const { path, generation, usedBytes } = view;
-    let isReadable = true;
-    const onDeviceError = (reason: string): void => {
-      if (generation !== view.generation) return;
-      isReadable = false;
-      view.markUnreadable(`The disk cannot read ${path} (${reason})`);
-    };
-    await warmView({ path, usedBytes, logger, signal, onDeviceError });
-    return isReadable;
+    let hasFailed = false as boolean;
+    await warmView({ path, usedBytes, logger, signal, onDeviceError: () => void (hasFailed = true) });
+    if (!hasFailed) return true;
+    try {
+      await this.#readPagesInUse(signal);
+    } catch (error) {
+      if (generation !== view.generation) return true;
+      view.markUnreadable(`The disk cannot read ${path} (${messageOf(error)})`);
+      return false;
+    }
+    return true;
+  }
+
+  /** The image keeps those pages from changing meanwhile. */
+  async #readPagesInUse(signal: AbortSignal): Promise<void> {
+    const { image } = await this.#parts.view.image();
+    const reading = readMappedFile({ pread: (into, at) => image.read(into, at) }, image.bytes, {
+      isBackwards: true,
+      isWanted: () => !signal.aborted,
+    });
+    await reading.finally(() => image.close());
   }
 
   /** Runs until `signal` fires. */
@@ -156,7 +172,7 @@ interface WarmingOptions {
   readonly freeBytes?: () => number;
   /** Leaves out the space that is reserved behind these bytes. */
   readonly usedBytes?: number;
-  readonly onDeviceError?: (reason: string) => void;
+  readonly onDeviceError?: () => void;
 }
 
 /**
@@ -184,7 +200,7 @@ export async function warmView(options: WarmingOptions): Promise<number> {
     }
   } catch (error) {
     logger.warn('failed to preload the metadata view into the page cache', { reason: messageOf(error) });
-    if (isDeviceError(error)) options.onDeviceError?.(messageOf(error));
+    if (isDeviceError(error)) options.onDeviceError?.();
     return 0;
   }
 }

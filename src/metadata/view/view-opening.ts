@@ -4,7 +4,7 @@ import { messageOf } from '../../base/core/errors.ts';
 import { pathExists } from '../../base/platform/if-exists.ts';
 import { isViewCorruption, ViewCorruptionError } from '../rows/view-rows.ts';
 import { ViewStore } from '../rows/view-store.ts';
-import { canBeOpened, UnreadableViewError } from './view-file.ts';
+import { canBeOpened, UnreadableViewError, type FileCheck } from './view-file.ts';
 
 /** Why the file of a view cannot be opened. */
 export interface OpeningFailure {
@@ -16,10 +16,10 @@ export interface OpeningFailure {
 /** The open view, why it cannot be opened, or undefined if there is no file. */
 export type Opening = ViewStore | OpeningFailure | undefined;
 
-export async function tryToOpen(path: string, readBytesMax = Infinity): Promise<Opening> {
+export async function tryToOpen(path: string, check: FileCheck = {}): Promise<Opening> {
   if (!pathExists(path)) return undefined;
   try {
-    if (!(await canBeOpened(path, readBytesMax))) throw new ViewCorruptionError('The file');
+    if (!(await canBeOpened(path, check))) throw new ViewCorruptionError('The file');
     return await ViewStore.open(path);
   } catch (error) {
     if (error instanceof UnreadableViewError) return { problem: error.problem, isReadError: true };

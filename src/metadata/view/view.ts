@@ -235,9 +235,8 @@ export class View {
   }
 
   /**
-   * The disk cannot read a part of the file. The view keeps serving, because the error may pass or lie in a
-   * free page. If a lookup or the rebuild of the view meets it, the process ends, and the next start
-   * finds it.
+   * The disk cannot read a page with data. The view keeps serving, because the error may pass. If a lookup or
+   * the rebuild of the view meets it, the process ends, and the next start finds it.
    */
   markUnreadable(reason: string): void {
     this.#report({ reason, isContained: true });

@@ -144,8 +144,8 @@ export class DiskFiles implements Files {
     return this.run(path, () => tryLockIn(this.#parts.files, path));
   }
 
-  readUncached(path: string): Promise<void> {
-    return this.run(path, async () => this.#parts.files.readUncached?.(path), true);
+  readUncached(path: string, position?: number): Promise<Buffer | undefined> {
+    return this.run(path, async () => this.#parts.files.readUncached?.(path, position), true);
   }
 
   /** It also waits for the writes of other programs, so its duration says nothing about the disk. */

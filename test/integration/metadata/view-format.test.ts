@@ -194,11 +194,12 @@ test('a view that cannot be read is kept beside the one that is rebuilt', async 
     import { systemClock as clock } from './dist/src/base/platform/clock.js';
     import { silentLogger as logger } from './dist/src/base/platform/log.js';
     const view = await View.open({ directory: process.argv[1], clock, logger });
+    await view.apply({ messages: [], applied: 1, safe: 1 });
     await view.install();
     await view.close();`;
   execFileSync(process.execPath, ['--input-type=module', '--eval', script, directory], { stdio: 'pipe' });
   await openWith({});
-  expect(view.position.applied).toBe(0);
+  expect(view.position.applied).toBe(1);
   expect((await readdir(directory)).sort()).toEqual([
     expect.stringMatching(/^damaged-\d+-view-10\.lmdb$/),
     'view-10.lmdb',

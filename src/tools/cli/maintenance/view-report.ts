@@ -11,6 +11,7 @@ import { UnreadableViewError, VIEW_FILE } from '../../../metadata/view/view-file
 import { View } from '../../../metadata/view/view.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { createLogger } from '../../../base/platform/json-logger.ts';
+import type { Logger } from '../../../base/platform/log.ts';
 import { QUOTAS } from '../../../metadata/records/kinds.ts';
 
 export interface ViewReport {
@@ -38,13 +39,12 @@ export interface ViewReport {
 
 /** Reads and verifies the whole view. Refuses a node that runs. */
 export function reportView(directory: DataDirectory, node: NodeId): Promise<ViewReport> {
-  return whileClaimed(directory, () => inspectView(directory.view, node));
+  return whileClaimed(directory, () => inspectView(directory.view, createLogger('warn', { node })));
 }
 
-export async function inspectView(directory: string, node: NodeId): Promise<ViewReport> {
+export async function inspectView(directory: string, logger: Logger): Promise<ViewReport> {
   let view: View;
   try {
-    const logger = createLogger('warn', { node });
     view = await View.open({ directory, clock: systemClock, logger, isInspection: true });
   } catch (error) {
     if (!(error instanceof UnreadableViewError)) throw error;

@@ -9,7 +9,7 @@ import { dialHost, PORT } from '../../../contracts/config/address.ts';
 import { latestFirst } from '../../../metadata/recovery/history-order.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
 import { errorCodeOf, messageOf } from '../../../base/core/errors.ts';
-import { NODE_ID_MAX, nodeId } from '../../../base/core/ids.ts';
+import { NODE_ID_MAX } from '../../../base/core/ids.ts';
 import { dataDirectoryOf, whileUnused } from '../../../storage/data-directory/data-directory.ts';
 import { loadNodeKeys, zeroizeKeys } from '../../../storage/data-directory/node-keys.ts';
 import { shardMetadataLines } from '../../../cluster/node-recovery/rebuild-text.ts';
@@ -27,6 +27,7 @@ import {
 import { NATS_PORT_DEFAULT } from '../../../cluster/node-recovery/review-directory.ts';
 import { refusal, type RecoverOptions, type Review } from '../../../cluster/node-recovery/review.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
+import { createLogger } from '../../../base/platform/json-logger.ts';
 import { silentLogger } from '../../../base/platform/log.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
 import type { RECOVER } from '../declarations/recover.ts';
@@ -55,7 +56,7 @@ const UPLOADS_STAY_OPEN =
 export async function recover(input: Input<typeof RECOVER>): Promise<number> {
   const { flags } = input;
   const { 'check-view': view, 'check-index': disk } = flags;
-  if (view !== undefined) say(JSON.stringify(await inspectView(view, nodeId(1))));
+  if (view !== undefined) say(JSON.stringify(await inspectView(view, createLogger('warn', {}))));
   else if (disk !== undefined) say(JSON.stringify(await checkIndex(disk)));
   else await recoverNodes(await localNodes(input), flags);
   return EXIT.ok;
