@@ -478,4 +478,9 @@ export interface PartRecord {
   /** One blob, or none when the part is empty. */
   readonly blobs: readonly BlobRecord[];
   readonly request: string;
+  /**
+   * The fingerprint of the source, if the part was copied from the key of its upload
+   * (objects/commit/rewrite-source.ts). Written from cluster version 6 on.
+   */
+  readonly rewrites?: string;
 }

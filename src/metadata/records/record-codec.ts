@@ -164,7 +164,7 @@ const uploadedPart = fields(
     request: text,
     blobs: list(blob),
   },
-  { checksums: texts },
+  { checksums: texts, rewrites: text },
 );
 const bucket = fields(
   {

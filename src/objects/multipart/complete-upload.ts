@@ -7,7 +7,7 @@
 //   C2. The commit has the condition that the upload is open and its parts are unchanged, so no blob can have
 //       been reclaimed.
 //   C3. If a part was copied from the upload's own key, the commit replaces only the object that it was
-//       copied from (rewritten-parts.ts).
+//       copied from (commit/rewrite-source.ts). Parts record that from cluster version 6 on.
 //
 // A concurrent completion and abort may both succeed. The object then exists.
 
@@ -26,7 +26,7 @@ import { openRange } from '../read/open-range.ts';
 import { checksumOfParts, sameChecksum, type ChecksumPlan } from './part-checksums.ts';
 import { replicaOf, retained, versioningOf } from '../commit/next-version.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
-import { areAllOf, rewrittenBy } from './rewritten-parts.ts';
+import { fingerprintOf } from '../commit/rewrite-source.ts';
 import { uploadAddressOf } from './upload-part.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import { haveSameOrigins } from '../../contracts/blob-origin.ts';
@@ -123,12 +123,13 @@ function decide(
   chosen: readonly Versioned<PartRecord>[],
 ): CommitDecision | { readonly kind: 'source-changed' } {
   // A recovery completes a reopened upload as a replica. Its parts may be all that is left of the object.
-  const sources = replica === undefined ? rewrittenBy(chosen.map(({ record }) => record)) : [];
+  const sources = replica === undefined ? chosen.flatMap(({ record }) => record.rewrites ?? []) : [];
   const replacesAny = unconditional(conditions) && versioningOf(context, bucket) === undefined;
   if (replacesAny && sources.length === 0) return UNCONDITIONAL;
   const decision = evaluateCommit(conditions, current);
-  if (decision.kind === 'refused' || areAllOf(sources, current?.record)) return decision;
-  return { kind: 'source-changed' };
+  if (decision.kind === 'refused' || sources.length === 0) return decision;
+  const fingerprint = current && fingerprintOf(current.record);
+  return sources.every((source) => source === fingerprint) ? decision : { kind: 'source-changed' };
 }
 
 /** Each step over 10,000 parts takes tens of milliseconds. */

@@ -26,7 +26,7 @@ import type { ObjectContext } from '../object-context.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { PART_BYTES_MAX } from '../../base/core/limits.ts';
 import { openSource } from '../read/read-source.ts';
-import { partRequestOf } from './rewritten-parts.ts';
+import { VERSION_6 } from '../../contracts/cluster-version.ts';
 
 export async function uploadPart(
   context: ObjectContext,
@@ -106,7 +106,8 @@ function store(
       modified,
       ...checksumsOf(digests),
       blobs,
-      request: partRequestOf(request.requestId, work.rewrites),
+      request: request.requestId,
+      ...(work.rewrites !== undefined && { rewrites: work.rewrites }),
     }),
   });
 }
@@ -161,7 +162,8 @@ export async function uploadPartCopy(
   );
   if (opened.kind !== 'open') return opened;
   const body = { ...opened.body, announced: [], claims: () => [] };
-  const rewrites = requiredFingerprint(context, request, source, opened);
+  const mayStore = context.metadata.members.clusterVersion >= VERSION_6;
+  const rewrites = mayStore ? requiredFingerprint(context, request, source, opened) : undefined;
   const part = { request, upload: upload.record, body, signal, rewrites, ...(cipher && { cipher }) };
   const stored = await storePart(context, part).finally(() => releaseBody(opened.body));
   return stored.kind === 'stored' ? { ...stored, source: opened.record } : stored;

@@ -234,8 +234,8 @@ async function decideRewrite(
 }
 
 /**
- * The current record may be that of an earlier try, which an isolated leader refused and the next one
- * applied. A refusal would then delete the shards that it names.
+ * The current record may be that of an earlier try, whose batch was stored in part and reported as a lost
+ * race (see `commit`). That is no change by another request.
  */
 function mayRewrite(
   current: ObjectRecord | undefined,

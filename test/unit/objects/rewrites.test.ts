@@ -1,11 +1,13 @@
 // A request that rewrites a key from its own content never undoes what another request did meanwhile, and
 // background work never fails it. Each rival runs before every metadata step between the read and the commit.
 
+import { readFileSync } from 'node:fs';
 import { describe, expect, test } from '@jest/globals';
 import { bodyOf } from '../../../src/base/core/body.ts';
 import { KeyLocks } from '../../../src/base/platform/key-locks.ts';
 import { appendToObject } from '../../../src/features/append/append-object.ts';
 import { renameObject } from '../../../src/features/rename/rename-object.ts';
+import { decodePart, encodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { versionName } from '../../../src/metadata/subjects.ts';
 import { fingerprintOf } from '../../../src/objects/commit/rewrite-source.ts';
 import { unlockObject } from '../../../src/objects/customer-key.ts';
@@ -269,11 +271,38 @@ test('an upload replaces whatever is current once its copied part was uploaded a
   expect(await content()).toBe('sent');
 });
 
+test.each([5, 6])('a copied part has a fingerprint only from cluster version 6 on (%i)', async (version) => {
+  const { bench, metadata, request, source, signal } = await sceneOf(FORMS['SSE-S3'], 'Unversioned');
+  metadata.members.clusterVersion = version;
+  const { uploadId } = await bench.multipart.create(request({ headers: {}, meta: {}, account: '1' }));
+  const asked = request({ uploadId, number: 1 });
+  const { part } = await bench.multipart.uploadPartCopy(asked, source, signal);
+  expect([part.request, 'rewrites' in part]).toEqual([asked.requestId, version === 6]);
+  expect((await bench.multipart.complete(request({ uploadId, parts: [] }))).kind).toBe('completed');
+});
+
+test.each(VERSIONING)('a repeated completion finds the object of its first try (%s)', async (versioning) => {
+  const { bench, metadata, request, source, signal, content } = await sceneOf(FORMS['SSE-S3'], versioning);
+  const { uploadId } = await bench.multipart.create(request({ headers: {}, meta: {}, account: '1' }));
+  await bench.multipart.uploadPartCopy(request({ uploadId, number: 1 }), source, signal);
+  const complete = () => bench.multipart.complete(request({ uploadId, parts: [] }));
+  const { remove } = metadata.uploads;
+  metadata.uploads.remove = () => Promise.reject(new Error('the node ends'));
+  await expect(complete()).rejects.toThrow('the node ends');
+  metadata.uploads.remove = remove;
+  const completed = { kind: 'completed', record: bench.record('a') };
+  expect([await complete(), await complete(), await content()]).toEqual([completed, completed, 'old']);
+});
+
 test('the fingerprint that parts store does not change', () => {
   const record = {
     ...{ modified: '2027-01-01T00:00:00.000Z', size: 3, etag: 'e', blobs: [{ write: 'w', origin: 'o' }] },
     ...{ headers: { expires: 'never' }, meta: { b: '2', a: '1' }, tags: TAGS, legalHold: 'ON', kms: KMS },
   };
-  expect(fingerprintOf(record)).toBe('42d088f8911bfe569e4fa8806e44212f');
+  const golden = readFileSync('test/golden/uploads/part-v1-rewrites.json');
+  expect([decodePart(golden).rewrites, encodeObject(decodePart(golden))]).toEqual([
+    fingerprintOf(record),
+    golden,
+  ]);
   expect(fingerprintOf({ ...record, meta: { a: '1', b: '2' } })).toBe(fingerprintOf(record));
 });

@@ -38,7 +38,9 @@ const PROTECTION: Bugs = {
     ['src/objects/write/put-object.ts', '!mayRewrite(current?.record, onlyOver, blobs)', 'false'],
   ],
   // An upload whose parts were copied from its own key undoes the writes that were acknowledged meanwhile.
-  'copied-parts-undo-write': [['src/objects/multipart/upload-part.ts', 'work.rewrites', 'undefined']],
+  'copied-parts-undo-write': [
+    ['src/objects/multipart/upload-part.ts', 'work.rewrites !== undefined', 'false'],
+  ],
   // A copy into a stronger class is acknowledged with the parity of its source.
   'copy-keeps-weaker-parity': [
     [

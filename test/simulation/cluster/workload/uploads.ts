@@ -6,6 +6,7 @@
 //      return the object of that one instead. It may succeed beside an abort.
 //   3. Completions with the same parts make one version, unless another write comes between them.
 //   4. A completion with a part that was copied from its own key replaces only the source of that part.
+//      That needs cluster version 6.
 
 import { MIB, PART_BYTES_MIN } from '../../../../src/base/core/limits.ts';
 import type { ReplyOf } from '../../../../src/contracts/operations.ts';
@@ -139,7 +140,7 @@ async function copyPart(world: World, upload: Upload, from?: Place): Promise<voi
     seeAbsence(world, target, answer);
     if (answer.reply === undefined) return;
     see(world, target, [{ key: target.key, at: target.at, size: source.size }], answer);
-    const rewrites = rewrittenSizes(upload, source);
+    const rewrites = world.mayBeUnfinalized ? [] : rewrittenSizes(upload, source);
     upload.parts.push({ number, size, etag: answer.reply.CopyPartResult.ETag, rewrites });
   };
   const deletes = target.key.startsWith('hot-') && !target.group.isRetired && chance.chance(0.5);
