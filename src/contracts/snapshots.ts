@@ -1,5 +1,6 @@
 // Defines the record of a snapshot, the limits on snapshots, and the bucket name under which one is read.
 
+import type { SnapshotHold } from './snapshot-holds.ts';
 import { count, fields, is, list, text, that, type Check } from './stored-fields.ts';
 
 /** Numbers are stored in four bytes. */
@@ -30,7 +31,6 @@ export interface SnapshotRecord {
   readonly v: 1;
   /** Numbers ascend in the order of creation, and are never reused. */
   readonly number: number;
-  /** If a schedule took the snapshot, this is its hold (snapshot-holds.ts). */
   readonly name?: string;
   /** The account that took the snapshot. */
   readonly account: string;
@@ -44,6 +44,8 @@ export interface SnapshotRecord {
   readonly lockedUntil?: string;
   /** The name of the schedule that took the snapshot. */
   readonly schedule?: string;
+  /** Against that schedule. It may have ended. Written from cluster version 6 on. */
+  readonly hold?: SnapshotHold;
 }
 
 /** The record of a deleted snapshot stays until the objects that only this snapshot needed are released. */
@@ -53,6 +55,7 @@ export interface StoredSnapshot extends SnapshotRecord {
 
 const yes: Check<true> = is((value) => value === true);
 const time = that(text, (value) => !Number.isNaN(Date.parse(value)));
+const hold = fields({ untilMs: count }, { limitMs: count });
 
 export const snapshotFields = fields(
   {
@@ -61,7 +64,7 @@ export const snapshotFields = fields(
     created: time,
     buckets: list(fields({ id: text, name: text, account: text }, {})),
   },
-  { name: text, operator: yes, lockedUntil: time, schedule: text, deleted: yes },
+  { name: text, operator: yes, lockedUntil: time, schedule: text, hold, deleted: yes },
 );
 
 /**

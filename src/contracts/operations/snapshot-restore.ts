@@ -4,14 +4,18 @@ import { operation } from '../declaration.ts';
 import { RESTORE_KEYS_MAX, RESTORE_MESSAGE_MAX } from '../restore-limits.ts';
 import { bucket, echoedEncoding, encodingType, key } from '../members.ts';
 import { flag, integer, list, object, oneOf, text } from '../shape.ts';
-import { HOLD_DAYS } from '../snapshot-holds.ts';
+import { HOLD_DAYS, HOLD_STATES } from '../snapshot-holds.ts';
 import { BUCKET_CHANGE_ERRORS, continuationToken } from './shared.ts';
 
 const COUNT = Number.MAX_SAFE_INTEGER;
-const HOLDS = `Each call holds the snapshot against its schedule for ${HOLD_DAYS} days.`;
+const HOLDS = `From cluster version 6 on, each call holds the snapshot against its schedule for ${HOLD_DAYS} days.`;
 
 const snapshot = text([1, 63], 'The number or the name of the snapshot.').query('snapshot');
 const snapshotNumber = integer([1, COUNT], 'The number of the snapshot.');
+const hold = oneOf(
+  HOLD_STATES,
+  '`not-needed`: no schedule took the snapshot. `ends-early`: holds have delayed its deletion almost as long as they may. `not-finalized`: it is not held, because the cluster version is below 6. Absent: the release of the node holds no snapshots.',
+).optional();
 const paging = {
   MaxKeys: integer(
     [1, RESTORE_KEYS_MAX],
@@ -67,6 +71,7 @@ export const restoreSnapshot = operation('RestoreSnapshot', {
       'Keys that were left as they are, although they differ from the snapshot.',
     ).wrapping('Error'),
     Unchanged: integer(RESTORE_KEYS_MAX, 'Changed keys that already equal the snapshot again.'),
+    Hold: hold,
     EncodingType: echoedEncoding,
     ContinuationToken: nextToken,
   },
@@ -105,6 +110,7 @@ export const forkBucket = operation('ForkBucket', {
       'The source bucket is deleted. A fork inherits its default encryption only before that.',
     ),
     WasComplete: flag('An earlier call had completed the fork, and this one changed nothing.'),
+    Hold: hold,
     ContinuationToken: nextToken,
   },
 });

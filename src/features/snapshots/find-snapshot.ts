@@ -4,7 +4,6 @@
 
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { SourceRecord } from '../../contracts/snapshot-buckets.ts';
-import { givenName } from '../../contracts/snapshot-holds.ts';
 import type { SnapshotRecord } from '../../contracts/snapshots.ts';
 import type { SnapshotCaller } from './caller.ts';
 import type { SnapshotService } from './snapshot-parts.ts';
@@ -22,7 +21,7 @@ export async function findSnapshot(
   const { catalog } = parts.snapshots;
   const found = NUMBER.test(reference)
     ? await catalog.get(Number(reference))
-    : (await catalog.list()).find((one) => one.account === caller.account && givenName(one) === reference);
+    : (await catalog.list()).find(({ account, name }) => account === caller.account && name === reference);
   if (found?.buckets.some(({ account }) => caller.reaches(account)) !== true) throw noSuchSnapshot(reference);
   return found;
 }

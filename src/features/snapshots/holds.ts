@@ -5,6 +5,7 @@
 //      the hold, or the call fails before it has changed anything.
 //   2. Every call renews the hold and none releases it, because other restores may share it.
 //   3. Only schedules honour a hold. It never refuses a request to delete the snapshot.
+//   4. No snapshot gets a hold below cluster version 6, and the call then reports that.
 
 import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
@@ -12,9 +13,8 @@ import type { Deadline, TrustedTime } from '../../base/platform/trusted-time.ts'
 import {
   HOLD_DAYS,
   HOLD_DELAY_MAX,
-  holdOf,
   SPARED_SNAPSHOTS_MAX,
-  withHold,
+  type HoldState,
 } from '../../contracts/snapshot-holds.ts';
 import type { ScheduleRecord } from '../../contracts/snapshot-schedules.ts';
 import type { SnapshotRecord } from '../../contracts/snapshots.ts';
@@ -26,17 +26,19 @@ const HOLD_MS = HOLD_DAYS * DAY_MS;
 const RENEWAL_MS = 60_000;
 
 /** Call it after authorization and before the first change. `snapshot` must have passed a barrier. */
-export async function holdSnapshot(parts: SnapshotService, snapshot: SnapshotRecord): Promise<void> {
-  if (snapshot.schedule === undefined) return;
-  const neededMs = parts.time.latestMs() + HOLD_MS;
+export async function holdSnapshot(parts: SnapshotService, snapshot: SnapshotRecord): Promise<HoldState> {
+  const { catalog, mayHold } = parts.snapshots;
+  if (snapshot.schedule === undefined) return 'not-needed';
+  if (!mayHold()) return 'not-finalized';
+  const neededMs = Math.ceil(parts.time.latestMs()) + HOLD_MS;
   const renewed = (record: SnapshotRecord): SnapshotRecord => {
-    const { untilMs = 0, limitMs } = holdOf(record) ?? {};
+    const { untilMs = 0 } = record.hold ?? {};
     const isCurrent = untilMs >= neededMs && !isMisdated(untilMs, neededMs + RENEWAL_MS);
-    return isCurrent ? record : withHold(record, { untilMs: neededMs + RENEWAL_MS, limitMs });
+    return isCurrent ? record : { ...record, hold: { ...record.hold, untilMs: neededMs + RENEWAL_MS } };
   };
-  if (renewed(snapshot) === snapshot) return;
-  const held = await parts.snapshots.catalog.change(snapshot.number, renewed);
+  const held = renewed(snapshot) === snapshot ? snapshot : await catalog.change(snapshot.number, renewed);
   if (held === undefined) throw noSuchSnapshot(String(snapshot.number));
+  return (held.hold?.limitMs ?? Infinity) < neededMs ? 'ends-early' : 'held';
 }
 
 /** When the hold ends, in ISO 8601. Undefined if the snapshot is not held. */
@@ -55,7 +57,7 @@ export function sparedAmong(
     const end = endOfHold(snapshot);
     return end !== undefined && !time.hasPassed(end);
   };
-  const untilMsOf = (snapshot: SnapshotRecord): number => holdOf(snapshot)?.untilMs ?? 0;
+  const untilMsOf = (snapshot: SnapshotRecord): number => snapshot.hold?.untilMs ?? 0;
   return outdated
     .filter(isHeld)
     .sort((one, other) => untilMsOf(other) - untilMsOf(one))
@@ -72,18 +74,18 @@ export function withHoldLimit(
   isOutdated: boolean,
   time: TrustedTime,
 ): SnapshotRecord {
-  const hold = holdOf(snapshot);
+  const { hold } = snapshot;
   if (hold === undefined) return snapshot;
   const { untilMs, limitMs } = hold;
-  if (!isOutdated) return limitMs === undefined ? snapshot : withHold(snapshot, { untilMs });
+  if (!isOutdated) return limitMs === undefined ? snapshot : { ...snapshot, hold: { untilMs } };
   const { days, intervals } = HOLD_DELAY_MAX;
   const latestMs = time.latestMs() + Math.max(days * DAY_MS, intervals * intervalSeconds * 1000);
   if (limitMs !== undefined && !isMisdated(limitMs, latestMs)) return snapshot;
-  return withHold(snapshot, { untilMs, limitMs: latestMs });
+  return { ...snapshot, hold: { untilMs, limitMs: Math.ceil(latestMs) } };
 }
 
 function endOfHold(snapshot: SnapshotRecord): Deadline | undefined {
-  const hold = holdOf(snapshot);
+  const { hold } = snapshot;
   if (hold === undefined) return undefined;
   const { untilMs, limitMs = Infinity } = hold;
   if (limitMs < untilMs) return { atMs: limitMs, sinceMs: Date.parse(snapshot.created) };

@@ -5,7 +5,6 @@
 
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { invalidArgument } from '../../contracts/s3-errors.ts';
-import { givenName } from '../../contracts/snapshot-holds.ts';
 import { SNAPSHOT_BUCKETS_PER_PAGE_MAX, SNAPSHOTS_PER_PAGE_MAX } from '../../contracts/snapshot-schedules.ts';
 import { snapshotBucketName, type SnapshotBucket, type SnapshotRecord } from '../../contracts/snapshots.ts';
 import { definedFields } from '../../s3/service/handler.ts';
@@ -54,13 +53,13 @@ export function describeSnapshot(
   snapshot: SnapshotRecord,
   buckets: Members,
 ): Described {
-  const { number, account, created, lockedUntil, schedule } = snapshot;
+  const { number, name, account, created, lockedUntil, schedule } = snapshot;
   const isOwn = controls(caller, account);
   // The hold on a snapshot of several accounts would tell one of them when another one restores.
   const seesHold = isOwn || snapshot.buckets.every((member) => caller.reaches(member.account));
   return definedFields<Described>({
     Number: number,
-    Name: isOwn ? givenName(snapshot) : undefined,
+    Name: isOwn ? name : undefined,
     Owner: account,
     Created: created,
     LockedUntil: lockedUntil,

@@ -10,7 +10,7 @@ import {
   SNAPSHOTS_PER_BUCKET_MAX,
   type SnapshotRecord,
 } from '../../contracts/snapshots.ts';
-import { holdOf, SPARED_SNAPSHOTS_MAX } from '../../contracts/snapshot-holds.ts';
+import { SPARED_SNAPSHOTS_MAX } from '../../contracts/snapshot-holds.ts';
 import { sumOf } from '../../base/core/amounts.ts';
 import type { SnapshotCatalog } from '../view/snapshot-catalog.ts';
 
@@ -21,7 +21,7 @@ export function limitExceededBy(record: SnapshotRecord, catalog: SnapshotCatalog
     return `A snapshot covers at most ${BUCKETS_PER_SNAPSHOT_MAX} buckets, not ${buckets.length}. Take several snapshots.`;
   const isOwn = (other: SnapshotRecord): boolean =>
     other.operator === operator && (operator === true || other.account === account);
-  const spared = catalog.all().filter((other) => isOwn(other) && holdOf(other)?.limitMs !== undefined);
+  const spared = catalog.all().filter((other) => isOwn(other) && other.hold?.limitMs !== undefined);
   const uncounted = new Set(spared.slice(-SPARED_SNAPSHOTS_MAX));
   const isCounted = (other: SnapshotRecord): boolean => !uncounted.has(other);
   const full = buckets.find(

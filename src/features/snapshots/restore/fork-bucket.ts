@@ -49,7 +49,7 @@ export async function forkBucket(
     prefix: '',
     listsLive: false,
   });
-  await holdSnapshot(parts, snapshot);
+  const hold = await holdSnapshot(parts, snapshot);
   const before = forkOf(await openBucket(parts, request, source), source);
   const wasComplete = before.progress.state === 'complete';
   if (!wasComplete)
@@ -64,6 +64,7 @@ export async function forkBucket(
     DefaultEncryption: requestedKmsKey(current, {})?.algorithm ?? 'AES256',
     SourceDeleted: source.deleted !== undefined,
     WasComplete: wasComplete,
+    Hold: hold,
     ...(state === 'copying' && { ContinuationToken: pageToken(current.id, '') }),
   };
 }

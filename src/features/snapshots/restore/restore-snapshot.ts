@@ -24,6 +24,7 @@ import { inParallel } from '../../../base/platform/parallel.ts';
 import { noSuchBucket } from '../../../s3/service/access/access.ts';
 import { eventCallerOf } from '../../../s3/service/event-caller.ts';
 import { fitting } from '../../../s3/service/listing/listing.ts';
+import type { HoldState } from '../../../contracts/snapshot-holds.ts';
 import type { SnapshotCaller } from '../caller.ts';
 import { findSnapshot, noSuchSnapshot } from '../find-snapshot.ts';
 import { holdSnapshot } from '../holds.ts';
@@ -44,6 +45,7 @@ interface Restore {
   readonly undo: number | undefined;
   readonly prefix: string;
   readonly dryRun: boolean;
+  readonly hold: HoldState;
 }
 
 export async function restoreSnapshot(
@@ -95,7 +97,7 @@ export async function restoreSnapshot(
     next &&= withGrowth(next, growth);
   }
   await waitForLeases(parts, restore, call);
-  const reply = reportOf(restore, page.entries, outcomes);
+  const reply = { ...reportOf(restore, page.entries, outcomes), Hold: restore.hold };
   return next === undefined ? reply : { ...reply, ContinuationToken: pageToken(identity, next) };
 }
 
@@ -129,9 +131,9 @@ async function openRestore(
       undoName,
     );
   // A dry run holds the snapshot too, because a restore waits for its confirmation after one.
-  await holdSnapshot(parts, snapshot);
+  const hold = await holdSnapshot(parts, snapshot);
   if (undo !== undefined) await holdSnapshot(parts, undo);
-  return { bucket, snapshot: snapshot.number, undo: undo?.number, prefix, dryRun };
+  return { bucket, snapshot: snapshot.number, undo: undo?.number, prefix, dryRun, hold };
 }
 
 function isChange(outcome: Outcome | undefined): boolean {

@@ -9,6 +9,7 @@ import type { BUCKET_FORK } from '../declarations/bucket.ts';
 import type { Input } from '../input.ts';
 import { EXIT, misuse, report } from '../command.ts';
 import { parseBucket } from '../store/location.ts';
+import { holdWarner } from './hold-warning.ts';
 import { withSnapshotCalls } from './snapshot-calls.ts';
 
 export function bucketFork(input: Input<typeof BUCKET_FORK>): Promise<number> {
@@ -23,9 +24,13 @@ export function bucketFork(input: Input<typeof BUCKET_FORK>): Promise<number> {
   const output = input.output(flags.json === true, false);
   return withSnapshotCalls(input, async (ask) => {
     let last: ReplyOf<'ForkBucket'> | undefined;
+    const warnOfHold = holdWarner(output);
     try {
-      for await (last of forkPages({ forkBucket: (page) => ask('ForkBucket', page) }, request))
+      for await (last of forkPages({ forkBucket: (page) => ask('ForkBucket', page) }, request)) {
+        if (output.isTerminal) output.draw('');
+        if (!last.WasComplete) warnOfHold(last);
         if (output.isTerminal) output.draw(`${request.Bucket}: ${totalsOf(last)}`);
+      }
     } finally {
       if (output.isTerminal) output.draw('');
     }

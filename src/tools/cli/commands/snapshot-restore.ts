@@ -16,6 +16,7 @@ import { EXIT, report, reportEvent } from '../command.ts';
 import { onOneLine, parseLocation, show } from '../store/location.ts';
 import type { Output } from '../store/output.ts';
 import { confirm } from './confirm.ts';
+import { holdWarner } from './hold-warning.ts';
 import { withSnapshotCalls } from './snapshot-calls.ts';
 import type { Ask } from './tenant-calls.ts';
 
@@ -35,6 +36,7 @@ interface Session {
   readonly output: Output;
   /** The bucket and the prefix, for messages. */
   readonly target: string;
+  readonly warnOfHold: (page: Page) => void;
 }
 
 export function restore(input: Input<typeof SNAPSHOT>): Promise<number> {
@@ -48,7 +50,7 @@ export function restore(input: Input<typeof SNAPSHOT>): Promise<number> {
   };
   const output = input.output(flags.json === true, false);
   return withSnapshotCalls(input, (ask) => {
-    const session = { ask, flags, output, target: show(location) };
+    const session = { ask, flags, output, target: show(location), warnOfHold: holdWarner(output) };
     return flags['dry-run'] === true ? dryRun(session, request) : restoreAll(session, request);
   });
 }
@@ -90,7 +92,7 @@ async function restoreAll(session: Session, asked: Request): Promise<number> {
 
 /** Runs all pages, and shows the progress on a terminal. */
 async function run(
-  { ask, output, target }: Session,
+  { ask, output, target, warnOfHold }: Session,
   request: Request,
   onPage: (page: Page) => void = () => undefined,
 ): Promise<Totals> {
@@ -106,6 +108,7 @@ async function run(
       totals.Removed += page.Removed.length;
       totals.Failed += page.Errors.length;
       draw('');
+      warnOfHold(page);
       onPage(withDecodedKeys(page));
       draw(
         `${target}: ${request.DryRun === true ? 'compared' : 'processed'} ${counted(countOf(totals), 'changed key')}`,

@@ -4,6 +4,7 @@ import { addressOf, type App } from '../app.ts';
 import { note, openForm } from '../dialog.ts';
 import { h } from '../dom.ts';
 import { bytesText, countText } from '../format.ts';
+import { holdWarning } from './hold-warning.ts';
 import { callSnapshots, pagesOf, type SnapshotBucket } from './snapshot-api.ts';
 import { textField } from './snapshot-fields.ts';
 
@@ -23,11 +24,11 @@ export function openFork(app: App, snapshot: number, source: SnapshotBucket): vo
     const pages = pagesOf((token) =>
       callSnapshots(app, 'ForkBucket', { ...request, ContinuationToken: token }),
     );
-    for await (const { Objects, Bytes, SourceDeleted, ContinuationToken } of pages) {
+    for await (const { Objects, Bytes, SourceDeleted, Hold, ContinuationToken } of pages) {
       const totals = `${countText(Objects, 'object')}, ${bytesText(Bytes)}`;
       if (ContinuationToken === undefined) return () => finish(request.Bucket, totals, SourceDeleted);
       if (!state.isConnected) break;
-      state.textContent = `${totals} so far. Keep this dialog open …`;
+      state.textContent = `${totals} so far. Keep this dialog open … ${holdWarning(Hold)}`;
     }
     throw new Error(`The fork was stopped. Fork to ${request.Bucket} again to resume it.`);
   });

@@ -10,6 +10,7 @@ import { button, fill, h } from '../dom.ts';
 import { bytesText, countText, nameText } from '../format.ts';
 import { describeFailure } from '../session.ts';
 import { keyRow } from './diff-dialog.ts';
+import { holdWarning } from './hold-warning.ts';
 import { callSnapshots, pagesOf } from './snapshot-api.ts';
 import { prefixField } from './snapshot-fields.ts';
 
@@ -39,6 +40,7 @@ class RestoreDialog {
   });
   readonly #state = h('p', { role: 'status' }, 'Start with a dry run. It changes nothing.');
   readonly #undo = h('p', { hidden: true });
+  readonly #hold = h('p', { role: 'status', hidden: true });
   readonly #problem = h('p', { class: 'problem', role: 'alert', hidden: true });
   readonly #errors = h('tbody');
   readonly #changes = h('tbody');
@@ -59,6 +61,7 @@ class RestoreDialog {
       h('form', { submit, input }, this.#controls),
       this.#state,
       this.#undo,
+      this.#hold,
       this.#problem,
       h('table', { class: 'changes' }, this.#errors, this.#changes),
     ]);
@@ -130,7 +133,9 @@ class RestoreDialog {
     return true;
   }
 
-  #add({ Restored, Removed, Errors }: ReplyOf<'RestoreSnapshot'>): void {
+  #add({ Restored, Removed, Errors, Hold }: ReplyOf<'RestoreSnapshot'>): void {
+    this.#hold.textContent = holdWarning(Hold);
+    this.#hold.hidden = this.#hold.textContent === '';
     const totals = this.#totals;
     const shown = <Item>(items: readonly Item[], earlier: number): readonly Item[] =>
       items.slice(0, Math.max(0, KEYS_SHOWN_MAX - earlier));

@@ -2,8 +2,6 @@
 
 import { readFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
-import { holdOf, withHold } from '../../../../src/contracts/snapshot-holds.ts';
-import { SNAPSHOT_NAME } from '../../../../src/contracts/snapshot-schedules.ts';
 import { ViewComparison } from '../../../../src/metadata/quorum/view-comparison.ts';
 import { decodeSnapshot } from '../../../../src/metadata/records/snapshot-codec.ts';
 import { limitExceededBy } from '../../../../src/metadata/snapshots/snapshot-limits.ts';
@@ -63,7 +61,7 @@ test.each(Object.entries(ENTRANCES))(
   '%s holds its snapshot for four days after its last call',
   async (_, use) => {
     const number = await schedule();
-    await use(number);
+    expect((await use(number)).Hold).toBe('held');
     await tick(1);
     await use(number);
     await tick(96);
@@ -74,6 +72,26 @@ test.each(Object.entries(ENTRANCES))(
     expect([await hours(), service.failures]).toEqual([[98], []]);
   },
 );
+
+test.each(Object.entries(ENTRANCES))(
+  'below cluster version 6, %s stores no hold and says so',
+  async (_, use) => {
+    const number = await schedule();
+    const {
+      plane,
+      snapshots: { catalog },
+    } = service.nodes[0];
+    jest.spyOn(plane.members, 'clusterVersion', 'get').mockReturnValue(5);
+    const before = await catalog.get(Number(number));
+    expect((await use(number)).Hold).toBe('not-finalized');
+    expect(await catalog.get(Number(number))).toEqual(before);
+  },
+);
+
+test('a snapshot that no schedule took needs no hold', async () => {
+  const { Number: number } = await tenant.ask('CreateSnapshot', { Buckets: [tenant.a] });
+  expect((await restore(String(number))).Hold).toBe('not-needed');
+});
 
 test('a restore holds its undo snapshot too, also against retention by age', async () => {
   const number = await schedule({ KeepSeconds: 5400 });
@@ -120,7 +138,7 @@ test("a tenant delays an operator's schedule by at most seven days, and other te
     await restore(number);
     await tick(23);
   }
-  await restore(number);
+  expect((await restore(number)).Hold).toBe('ends-early');
   expect((await snapshots(service.operator()))[0].HeldUntil).toBe('2030-01-08T23:00:00.000Z');
   expect((await other.ask('ListSnapshots')).Snapshots[0]).not.toHaveProperty('HeldUntil');
   await tick(7);
@@ -148,15 +166,13 @@ test('a hold that a wrong clock has dated in the future ends after seven days', 
 
 const golden = decodeSnapshot(readFileSync('test/golden/snapshot-schedules/held-snapshot-v1.json'));
 
-test('a stored hold is a valid name, which holds only the snapshot of a schedule', () => {
+test('a stored hold keeps its format', () => {
   const hold = { untilMs: Date.parse('2027-01-05T21:30:00Z'), limitMs: Date.parse('2027-01-11T22:00:00Z') };
-  expect([holdOf(golden), withHold(golden, hold)]).toEqual([hold, golden]);
-  expect(withHold({ ...golden, number: 2 ** 32 - 1 }, hold).name).toMatch(new RegExp(`^${SNAPSHOT_NAME}$`));
-  expect(holdOf({ ...golden, schedule: undefined })).toBeUndefined();
+  expect(golden.hold).toEqual(hold);
 });
 
 test('up to ten spared snapshots do not count towards the limit of a bucket', () => {
-  const plain = { ...golden, name: undefined };
+  const plain = { ...golden, hold: undefined };
   const refusalWith = (spared) => {
     const all = [...Array(spared).fill(golden), ...Array(999).fill(plain)].map((one) => ({ ...one }));
     return limitExceededBy(plain, { all: () => all, of: () => all, deleted: () => [] });

@@ -122,7 +122,7 @@ async function holdScheduled(world: World, account: string): Promise<void> {
   const request = { Snapshot: snapshot.reference, DryRun: true };
   const expects = ['NoSuchSnapshot'];
   const answer = await world.askIn(snapshot.buckets[0], 'RestoreSnapshot', request, { expects });
-  if (answer.reply !== undefined) snapshot.hold ??= { untilMs, takenAt: answer.endedAt };
+  if (answer.reply?.Hold === 'held') snapshot.hold ??= { untilMs, takenAt: answer.endedAt };
 }
 
 /** A recovery may lose a hold, and a wrong clock may end it early. */
