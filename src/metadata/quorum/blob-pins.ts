@@ -1,18 +1,21 @@
 // Keeps the blobs of running reads from being deleted, after their records were replaced, removed or moved.
 //
 // A read pins its blobs in the memory of its own node, which sends no message. Before a node deletes shards,
-// it asks every member which of those blobs are pinned. The answer needs no view, so a node whose view lags
-// or is being replaced keeps its reads too. Nodes up to 0.8.0 neither ask nor answer.
+// it asks every member which of them are pinned. The answer needs no view, so a node whose view lags or is
+// being replaced keeps its reads too. Nodes up to 0.8.0 neither ask nor answer.
 //
 // Invariants:
 //   1. A pin ends with its read or its process, after PIN_IDLE_MS without progress, or after PIN_LIFETIME_MS.
 //   2. A member that does not answer delays deletions by SILENCE_MS. Its pins do not count after that.
+//   3. A pin keeps a shard only on the node where the read expects it. Otherwise overlapping reads of a moved
+//      object would keep its old shards for ever.
 
-import type { NodeId, WriteId } from '../../base/core/ids.ts';
+import type { NodeId } from '../../base/core/ids.ts';
 import { METADATA_REQUEST_TIMEOUT_MS, STREAM_PROGRESS_TIMEOUT_MS } from '../../base/core/limits.ts';
+import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import { DAY_MS, lagFree, settledWithin } from '../../base/platform/clock.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
-import { count, fields, list, text } from '../../contracts/stored-fields.ts';
+import { count, fields, list, text, type TypeOf } from '../../contracts/stored-fields.ts';
 import { json, PeerEndpoint, type Subscription } from '../../net/bus/peer-endpoint.ts';
 import type { PollParts } from './view-poll.ts';
 
@@ -23,16 +26,19 @@ const PIN_LIFETIME_MS = DAY_MS;
 /** Long enough for a node to connect to another NATS server. */
 const SILENCE_MS = 15_000;
 const RETRY_MS = 1_000;
-/** How long a member is waited for that has been silent for SILENCE_MS already. */
+/** How long a node still waits for a member that has been silent for SILENCE_MS. */
 const STRAGGLER_MS = 200;
 /** A member that was not asked for this long may have come back meanwhile, so it is waited for again. */
 const SILENCE_REMEMBERED_MS = 60_000;
 
-/** The reply lists the positions, within the request, of the writes that are pinned. */
+const questionFields = fields({ node: count, writes: list(text) }, {});
+type Question = TypeOf<typeof questionFields>;
+
+/** The reply lists the pinned shards of these writes on the asking node, as `shardKeyText` names them. */
 const PINNED = new PeerEndpoint({
   subject: 's3.pinned',
-  request: json(fields({ writes: list(text) }, {})),
-  reply: json(fields({ pinned: list(count) }, {})),
+  request: json(questionFields),
+  reply: json(fields({ pinned: list(text) }, {})),
   timeoutMs: METADATA_REQUEST_TIMEOUT_MS,
 });
 
@@ -69,8 +75,8 @@ export class BlobPins {
 
   constructor(parts: Omit<PollParts, 'feed'>) {
     this.#parts = parts;
-    this.#subscription = PINNED.at(parts.self).serve(parts.connection, ({ writes }) => ({
-      pinned: this.#pinnedHere(writes),
+    this.#subscription = PINNED.at(parts.self).serve(parts.connection, (question) => ({
+      pinned: this.#pinnedHere(question),
     }));
   }
 
@@ -88,29 +94,34 @@ export class BlobPins {
   }
 
   /**
-   * Those of the writes that a read on any node has pinned. They must fit into one message. If `signal` ends
-   * the wait for a member, all of them count as pinned.
+   * Returns those of this node's shards that a read on any node has pinned. Their write ids must fit into one
+   * message. If `signal` ends the wait for a member, all of them count as pinned.
    */
-  async pinnedAmong(writes: readonly WriteId[], signal: AbortSignal): Promise<ReadonlySet<WriteId>> {
-    if (writes.length === 0) return new Set();
+  async pinnedAmong(keys: readonly ShardKey[], signal: AbortSignal): Promise<readonly ShardKey[]> {
+    if (keys.length === 0) return [];
     const { self, view } = this.#parts;
+    const question = { node: self, writes: [...new Set(keys.map(({ writeId }) => writeId))] };
     const others = view.decoded.nodes().filter(({ id }) => id !== self);
-    const answers = await Promise.all(others.map(({ id }) => this.#pinnedOn(id, writes, signal)));
-    const positions = new Set([...answers.flat(), ...this.#pinnedHere(writes)]);
-    return new Set(writes.filter((_write, at) => positions.has(at)));
+    const answers = await Promise.all(others.map(({ id }) => this.#pinnedOn(id, question, signal)));
+    if (answers.includes(undefined)) return keys;
+    const pinned = new Set([...answers.flat(), ...this.#pinnedHere(question)]);
+    return keys.filter((key) => pinned.has(shardKeyText(key)));
   }
 
   close(): void {
     this.#subscription.unsubscribe();
   }
 
-  #pinnedHere(writes: readonly string[]): readonly number[] {
+  #pinnedHere({ node, writes }: Question): readonly string[] {
     this.#dropExpired();
-    const unpinned = new Set(writes);
+    const asked = new Set(writes);
+    const pinned = new Set<string>();
     // The reads of one record usually share its list of blobs.
     for (const blobs of new Set(Array.from(this.#reads, ({ source }) => source.blobs)))
-      for (const { write } of blobs) unpinned.delete(write);
-    return writes.flatMap((write, at) => (unpinned.has(write) ? [] : at));
+      for (const { write: writeId, nodes } of blobs.filter(({ write }) => asked.has(write)))
+        for (const [index, holder] of nodes.entries())
+          if (holder === node) pinned.add(shardKeyText({ writeId, index }));
+    return [...pinned];
   }
 
   #dropExpired(): void {
@@ -121,10 +132,15 @@ export class BlobPins {
         this.#reads.delete(read);
   }
 
-  async #pinnedOn(node: NodeId, writes: readonly WriteId[], signal: AbortSignal): Promise<readonly number[]> {
+  /** Undefined if `signal` ends the wait. */
+  async #pinnedOn(
+    node: NodeId,
+    question: Question,
+    signal: AbortSignal,
+  ): Promise<readonly string[] | undefined> {
     const { clock } = this.#parts;
     while (!signal.aborted) {
-      const asking = this.#ask(node, writes);
+      const asking = this.#ask(node, question);
       if (this.#isGivenUp(node)) {
         const waited = settledWithin(clock, STRAGGLER_MS, asking).then(() => undefined);
         return (await Promise.race([asking, waited])) ?? [];
@@ -133,13 +149,13 @@ export class BlobPins {
       if (pinned !== undefined) return pinned;
       await clock.sleep(RETRY_MS, signal);
     }
-    return [...writes.keys()];
+    return undefined;
   }
 
   /** Undefined if the member does not answer. */
-  async #ask(node: NodeId, writes: readonly WriteId[]): Promise<readonly number[] | undefined> {
+  async #ask(node: NodeId, question: Question): Promise<readonly string[] | undefined> {
     const { connection, clock } = this.#parts;
-    const reply = await PINNED.at(node).askIfReachable(connection, { writes });
+    const reply = await PINNED.at(node).askIfReachable(connection, question);
     const nowMs = lagFree(clock).monotonicMs();
     if (reply !== undefined) this.#silences.delete(node);
     else this.#silences.set(node, { firstMs: this.#silenceOf(node)?.firstMs ?? nowMs, lastMs: nowMs });

@@ -16,7 +16,7 @@
 //      Nothing is deleted either while the gate is closed for another cause.
 //   3. Shards in the reclaim queue are left alone.
 //   4. A quorum of views confirms that a shard is unreferenced before it is deleted.
-//   5. A shard stays while a running read has pinned its blob: the read may know only its old place.
+//   5. A shard stays while a running read has pinned it: the read may know only its old place.
 
 import { type ShardKey, shardKeyText } from '../../base/core/shard-key.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
@@ -349,9 +349,8 @@ export class Orphans {
   }
 
   async #unpinned(keys: readonly ShardKey[]): Promise<readonly ShardKey[]> {
-    const writes = keys.map(({ writeId }) => writeId);
-    const pinned = await this.#context.metadata.pins.pinnedAmong(writes, this.#stopping);
-    return keys.filter(({ writeId }) => !pinned.has(writeId));
+    const pinned = new Set(await this.#context.metadata.pins.pinnedAmong(keys, this.#stopping));
+    return keys.filter((key) => !pinned.has(key));
   }
 
   async #collectDue(): Promise<void> {

@@ -26,7 +26,7 @@ export interface ReclaimerOptions extends Pick<Runtime, 'clock' | 'logger' | 'me
   readonly intervalMs: number;
   /** True while a metadata mirror that is behind may still name the blobs. Default: never. */
   readonly isPaused?: () => boolean;
-  /** A pin does not keep such a shard, because deleting objects must make room. Default: none is. */
+  /** A pin keeps no shard on a full disk, because deleting objects must make room. Default: never true. */
   readonly isOnFullDisk?: (key: ShardKey) => boolean;
 }
 
@@ -93,12 +93,9 @@ async function pinnedIds(
   entries: readonly ReclaimEntry[],
   stopping: AbortSignal,
 ): Promise<ReadonlySet<string>> {
-  const own = entries.filter(({ blob }) => blob.nodes.includes(self));
-  const pinned = await metadata.pins.pinnedAmong(
-    own.map(({ blob }) => blob.write),
-    stopping,
-  );
-  const kept = own.filter(
+  const own = entries.flatMap((entry) => ownShards(entry, self));
+  const pinned = new Set((await metadata.pins.pinnedAmong(own, stopping)).map(({ writeId }) => writeId));
+  const kept = entries.filter(
     (entry) => pinned.has(entry.blob.write) && !ownShards(entry, self).some(isOnFullDisk),
   );
   return new Set(kept.map(({ id }) => id));

@@ -8,8 +8,8 @@
 // Invariants:
 //   D1. Reading on demand needs no more than the reservation made at admission, so every download can finish.
 //   D2. A download pins its blobs until it ends, so they outlive the reclaim grace.
-//   D3. A full disk and nodes up to 0.8.0 ignore pins, and keep only open shards. A download whose object is
-//       replaced therefore also opens its shards and keeps them open, if the budget has room.
+//   D3. Nodes with a full disk and nodes up to 0.8.0 ignore pins, and keep only open shards. A download whose
+//       object is replaced therefore also opens its shards and keeps them open, if the budget has room.
 
 import {
   SHORT_BODY_BYTES_MAX,
@@ -55,7 +55,7 @@ export interface DownloadPlan {
   readonly followed?: FollowedBlobs;
   /** Absent for the node's own reads, whose number is limited where they are made. */
   readonly admission: BodyAdmission | undefined;
-  /** Absent if the read must come from shards, as it does without `admission`. */
+  /** Absent if the read must come from shards. A read without `admission` never uses it. */
   readonly cache?: { readonly reads: CachedReads; readonly account: string } | undefined;
   /** Whether the shards may be deleted. Never throws. */
   readonly isReplaced: () => boolean;

@@ -181,3 +181,16 @@ test('a read keeps its data while its node is silent for a few seconds', () =>
     await cluster.time.sleep(GRACES_MS);
     expect((await bytesOf(found)).equals(BYTES)).toBe(true);
   }));
+
+test('a read that began after a move does not keep the shards in their old places', () =>
+  cluster.run(async () => {
+    const blobs = await putInTwoBlobs('key');
+    const stored = () => [...cluster.shards.stored.values()].flatMap((held) => [...held.keys()]);
+    const shardsOf = ({ write }) => stored().filter((name) => name.startsWith(write)).length;
+    const before = blobs.map(shardsOf);
+    await moveShards('key', blobs);
+    const found = await reader.objects.get(at('key'));
+    await cluster.time.sleep(GRACES_MS);
+    expect(blobs.map(shardsOf)).toEqual(before);
+    expect((await bytesOf(found)).equals(BYTES)).toBe(true);
+  }));

@@ -1,4 +1,4 @@
-// A client that trickles cannot keep space for ever. simulation/writers/long-reads.test.ts has the other ends.
+// A very slow client cannot keep space for ever. simulation/writers/long-reads.test.ts tests the other limits.
 
 import { expect, test } from '@jest/globals';
 import { BlobPins } from '../../../src/metadata/quorum/blob-pins.ts';
@@ -10,10 +10,11 @@ test('a pin ends after a day, although its read makes progress', async () => {
   const clock = new TestClock();
   const view = { decoded: { nodes: () => [{ id: 1 }] } };
   const pins = new BlobPins({ self: 1, view, clock, connection: { subscribe: () => ({}) } });
-  const pin = pins.pin({ blobs: [{ write: 'read' }] });
-  const pinned = async () => [...(await pins.pinnedAmong(['unread', 'read'], new AbortController().signal))];
+  const pin = pins.pin({ blobs: [{ write: 'read', nodes: [1] }] });
+  const keys = ['unread', 'read'].map((writeId) => ({ writeId, index: 0 }));
+  const pinned = () => pins.pinnedAmong(keys, new AbortController().signal);
   for (let steps = 0; steps < 24 * 6; steps += 1) {
-    expect(await pinned()).toEqual(['read']);
+    expect(await pinned()).toEqual([keys[1]]);
     await clock.advance(STEP_MS);
     pin.renew();
   }

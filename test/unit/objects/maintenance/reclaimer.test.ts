@@ -15,7 +15,7 @@ async function reclaim({ entries, left = 0, undeletable = undefined }) {
   const confirming = { now: 0, most: 0 };
   const metadata = {
     reclaimable: async (_graceMs, limit) => [...queue.values()].slice(0, limit),
-    pins: { pinnedAmong: async () => new Set() },
+    pins: { pinnedAmong: async () => [] },
     confirmUnused: async (keys) => {
       confirming.most = Math.max(confirming.most, (confirming.now += keys.length));
       await clock.sleep(5);
