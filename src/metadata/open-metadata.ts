@@ -19,6 +19,7 @@ import { systemFiles, type SpaceStat } from '../base/platform/files.ts';
 import type { Logger } from '../base/platform/log.ts';
 import type { Metrics } from '../base/platform/metrics.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
+import { settled } from '../base/platform/task.ts';
 import { RepairJournal } from './blobs/repair-journal.ts';
 import { CommitProbe } from './log/commit-probe.ts';
 import { Disclosures } from './log/disclosures.ts';
@@ -163,9 +164,42 @@ async function openPlane(
       keep: options.streamMessages ?? STREAM_MESSAGES_DEFAULT,
     }),
   });
-  if (!trust.fenced) await (temporary?.fillAndInstall({ plane, feed, trust }) ?? plane.completed());
+  if (!trust.fenced) await completeView(options, { plane, feed, trust }, temporary);
   if (!trust.fenced) await openVersion(plane);
   return plane;
+}
+
+/** How often a start that waits for its view tells health checks why. */
+const VIEW_REPORT_MS = 2_000;
+
+/** Closes the plane if it rejects. */
+async function completeView(
+  options: MetadataOptions,
+  parts: Pick<PlaneParts, 'feed' | 'trust'> & { readonly plane: StreamMetadata },
+  temporary: TemporaryView | undefined,
+): Promise<void> {
+  const { plane } = parts;
+  try {
+    await (temporary?.fillAndInstall(parts) ?? reportUntilComplete(options, plane));
+  } catch (error) {
+    await plane.close();
+    throw error;
+  }
+}
+
+async function reportUntilComplete(
+  { clock, rollback }: MetadataOptions,
+  plane: StreamMetadata,
+): Promise<void> {
+  const ended = new AbortController();
+  const completing = plane.completed().finally(() => ended.abort());
+  settled(completing, 'it is awaited below, unless the plane is being closed');
+  for (;;) {
+    await clock.sleep(VIEW_REPORT_MS, ended.signal);
+    if (ended.signal.aborted) return completing;
+    const problem = plane.viewProblem;
+    if (problem !== undefined) rollback?.onWaiting(`its view is not complete. ${problem.replace(/\.$/, '')}`);
+  }
 }
 
 /**

@@ -29,7 +29,7 @@ interface StartOptions extends Pick<Runtime, 'clock' | 'logger'> {
 }
 
 interface FilledParts {
-  readonly plane: { completed(): Promise<void>; close(): Promise<void> };
+  readonly plane: { completed(): Promise<void> };
   readonly feed: Pick<ViewFeed, 'position' | 'reachWritten'>;
   readonly trust: Pick<StreamTrust, 'fenced'>;
 }
@@ -68,26 +68,21 @@ export class TemporaryView {
     };
   }
 
-  /** Closes the plane if it rejects, which it does with `ViewReadableAgain` once the error has passed. */
+  /** Rejects with `ViewReadableAgain` once the error has passed. After any rejection, close the plane. */
   async fillAndInstall({ plane, feed, trust }: FilledParts): Promise<void> {
     const view = this.#view;
-    try {
-      this.#showWaitingForView();
-      const filling = plane.completed();
-      settled(filling, 'the race reports its error, unless the plane is being closed');
-      await Promise.race([filling, this.#watching ?? filling]);
-      await this.stopWatching();
-      if (this.#readable !== undefined) throw this.#readable;
-      if (trust.fenced) return;
-      await feed.reachWritten(feed.position);
-      await view.check(new AbortController().signal);
-      if (view.damage !== undefined)
-        throw new PredastoreError('metadata-corrupt', `the new metadata view is damaged: ${view.damage}`);
-      await view.install();
-    } catch (error) {
-      await plane.close();
-      throw error;
-    }
+    this.#showWaitingForView();
+    const filling = plane.completed();
+    settled(filling, 'the race reports its error, unless the plane is being closed');
+    await Promise.race([filling, this.#watching ?? filling]);
+    await this.stopWatching();
+    if (this.#readable !== undefined) throw this.#readable;
+    if (trust.fenced) return;
+    await feed.reachWritten(feed.position);
+    await view.check(new AbortController().signal);
+    if (view.damage !== undefined)
+      throw new PredastoreError('metadata-corrupt', `the new metadata view is damaged: ${view.damage}`);
+    await view.install();
   }
 
   async stopWatching(): Promise<void> {

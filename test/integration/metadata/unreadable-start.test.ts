@@ -98,3 +98,12 @@ test.each([
   expect(await earlyKeysOf(one)).toEqual(['early']);
   expect(filesOf(one)).toEqual([expect.stringMatching(/^damaged-/), VIEW_FILE]);
 });
+
+test('a node without a view says that it waits for that of another node', async () => {
+  await truncate();
+  await Promise.all([planes.close(one), planes.close(two)]);
+  const start = open(3);
+  await until(() => /view is not complete.*from another node/.test(reason));
+  await open(1, one.directory);
+  expect(await earlyKeysOf(await start)).toEqual(['early']);
+});
