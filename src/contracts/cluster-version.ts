@@ -18,7 +18,7 @@ export const VERSION_5 = 5;
 export const VERSION_6 = 6;
 
 /** The highest version that this release supports, and gives to the clusters that it finalizes. */
-export const CLUSTER_VERSION = VERSION_6;
+export const CLUSTER_VERSION = 6;
 
 /**
  * What a node of version 3 announces in its member record. Release 0.3.0 turns a feature off while a member
