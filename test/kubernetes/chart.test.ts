@@ -209,6 +209,12 @@ scenario('the Helm chart (needs `make test-kubernetes`)', () => {
     await expect(helm('install', 'single', CHART, ...setting())).rejects.toThrow(/would not open the data/);
   });
 
+  step('the copy of the generated keys fails if their Secret has another name', async () => {
+    const copy = commands('Take over generated keys', 1)[0]!.replace('predastore-keys', 'other-keys');
+    await expect(shell(copy)).rejects.toThrow(/not found/);
+    await expect(kubectl('get', 'secret', 'my-keys')).rejects.toThrow(/not found/);
+  });
+
   step(
     'a copy of the generated keys has all of them, and no label by which a tool would prune it',
     async () => {
