@@ -50,6 +50,8 @@ const EXCEPTIONS: ReadonlyMap<string, Scope> = new Map([
   ['nats.max_file_store_bytes', 'cluster'],
   ['nats.stream_messages', 'cluster'],
   ['s3.enabled', 'machine'],
+  // It is valid only beside `http_port`, which only the files have.
+  ['s3.http_proxies', 'files'],
   ['s3.tls', 'files'],
   ['s3.enable_http2', 'unused'],
   ['lifecycle.debug_day_seconds', 'files'],

@@ -13,6 +13,7 @@ const SHOWN = new Set([
     'signatureV2',
     'pathStyleHosts',
     'trustedProxies',
+    'httpProxies',
     'fileDomains',
     'publicEndpoint',
     'defaultCorsOrigins',

@@ -57,6 +57,7 @@ export function gatewayOptionsOf(plan: GatewayPlan, runtime: Runtime): GatewayOp
     plainCustomerKeys: config.s3.plainCustomerKeys,
     signatureV2: config.s3.signatureV2,
     trustedProxies: config.s3.trustedProxies,
+    portProxies: config.s3.http && { port: config.s3.http.port, trusted: config.s3.httpProxies },
     ...(config.s3.console ? forOperators(plan, runtime, logger) : {}),
     admitAnonymous:
       buckets && ((name, bucket) => admitAnonymousDocument({ accounts, buckets }, name, bucket)),

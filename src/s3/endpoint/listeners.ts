@@ -177,7 +177,8 @@ export class Listeners {
 /** The trusted proxies that can choose another node. One that uses 127.0.0.1 serves only its own machine. */
 export function balancersOf({ config, node }: Pick<ListenersPlan, 'config' | 'node'>): readonly string[] {
   const hasOthers = config.nodes.some(({ id, gateway }) => id !== node.id && gateway !== undefined);
-  return config.s3.trustedProxies.filter((range) => hasOthers && !isLocalTo(node, range.replace(/\/.*/, '')));
+  const proxies = [...config.s3.trustedProxies, ...config.s3.httpProxies];
+  return proxies.filter((range) => hasOthers && !isLocalTo(node, range.replace(/\/.*/, '')));
 }
 
 /** Nodes that share a machine have loopback addresses themselves. */

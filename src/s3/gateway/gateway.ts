@@ -56,7 +56,7 @@ import { routeOf, UNSUPPORTED } from './routes.ts';
 import type { RequestContext } from './s3-client.ts';
 import type { HttpExchange } from './http-exchange.ts';
 import { sendError, sendReply } from './send-reply.ts';
-import { requestOriginOf, senderResolver, type SenderResolver } from './sender.ts';
+import { requestOriginOf, senderResolver, type PortProxies, type SenderResolver } from './sender.ts';
 import { isSignInCall, signInCall } from './sign-in-calls.ts';
 import { expectsContinue, SocketBody } from './socket-body.ts';
 import type { TrafficMeter } from './traffic-meter.ts';
@@ -85,6 +85,7 @@ export interface GatewayOptions extends HostNameOptions, NodeRouteOptions {
   readonly signatureV2?: SignatureV2Use;
   /** The addresses and ranges of proxies that are trusted to report the client's address and protocol. */
   readonly trustedProxies?: readonly string[];
+  readonly portProxies?: PortProxies | undefined;
   /** Authorizes admin API calls. If absent, all are denied. */
   readonly mayOperate?: OperatorCheck;
   /** Checks anonymous callers before their document is read. If absent, the store checks them afterwards. */
@@ -143,7 +144,7 @@ export class RequestHandler {
     this.#watch = new InFlightWatch(options.clock, options.logger);
     this.#requestIds = new RequestIds(options.random);
     this.#hosts = new HostNames(options);
-    this.#senderOf = senderResolver(options.trustedProxies ?? []);
+    this.#senderOf = senderResolver(options.trustedProxies ?? [], options.portProxies);
     this.#hostId = options.random.bytes(24).toString('base64');
     this.#systemClaims = (options.systemKeys ?? []).map((id) => `AWS4-HMAC-SHA256 Credential=${id}/`);
     this.#nodeRoutes = new NodeRoutes(options);

@@ -32,13 +32,27 @@ interface Hop {
 
 export type SenderResolver = (request: IncomingMessage) => Sender;
 
-/** Trusts the proxies in `trusted`, a list of addresses and CIDR ranges. */
-export function senderResolver(trusted: readonly string[]): SenderResolver {
+/**
+ * Proxies whose ranges contain clients too, as the range of all pods does. A firewall lets only the proxies
+ * reach the plain port. Such an address is therefore trusted only as the peer of a connection to that port,
+ * and neither on another port nor where a header names it.
+ */
+export interface PortProxies {
+  readonly port: number;
+  readonly trusted: readonly string[];
+}
+
+/** Trusts the proxies in `trusted`, a list of addresses and CIDR ranges, on every port. */
+export function senderResolver(trusted: readonly string[], ofPort?: PortProxies): SenderResolver {
   const ranges = rangesOf(trusted);
-  if (ranges.length === 0) return ({ socket }) => neighbour(socket);
+  const portRanges = rangesOf(ofPort?.trusted ?? []);
+  if (ranges.length === 0 && portRanges.length === 0) return ({ socket }) => neighbour(socket);
   return ({ socket, headers }) => {
     const nearest = neighbour(socket);
-    if (nearest.endpoint !== undefined || !isIn(ranges, nearest.address)) return nearest;
+    const isTrusted =
+      isIn(ranges, nearest.address) ||
+      (!nearest.secure && isIn(portRanges, nearest.address) && socket.localPort === ofPort?.port);
+    if (nearest.endpoint !== undefined || !isTrusted) return nearest;
     const reported = [hopsOfList(headers, nearest.address), hopsOfForwarded(headers.forwarded)]
       .filter((hops) => hops.length > 0)
       .map((hops) => furthestOf(hops, ranges, nearest));

@@ -82,6 +82,10 @@ const SETTINGS = {
     'Listen address for `http_port`. Nodes that share a machine default to their own addresses.',
     { check: listenHost, defaultText: '"127.0.0.1"' },
   ),
+  http_proxies: list(
+    'Like `trusted_proxies`, but these addresses are trusted only when they connect to `http_port` (docs/guide/proxies.md).',
+    { default: [], check: ipRange },
+  ),
   quic_port: integer(
     'UDP port for incoming replication over QUIC (docs/guide/replication.md). 0 disables it.',
     {
@@ -197,6 +201,8 @@ export const S3 = table('The S3 endpoint of every node.', SETTINGS, (fields, sec
   const bySpinifex = (key: string): boolean => section.root.has('host') && !section.has(key);
   if (!rest.tls) section.noEffect('min_tls_version', 'tls is false');
   if (!rest.tls && rest.workers > 0) section.noEffect('workers', 'tls is false');
+  if (rest.httpProxies.length > 0 && httpPort === undefined)
+    section.refuse('http_proxies', 'requires http_port', 'Add http_port, or use trusted_proxies.');
   if (section.has('enable_http2')) section.notices.push('[s3] enable_http2 has no effect in this version');
   return {
     ...rest,

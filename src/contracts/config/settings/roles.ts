@@ -10,6 +10,7 @@ export const LISTENER_KEYS: readonly string[] = [
   'port',
   'http_host',
   'http_port',
+  'http_proxies',
   'quic_port',
   'workers',
 ];

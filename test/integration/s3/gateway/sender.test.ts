@@ -39,6 +39,19 @@ test('no proxy is trusted unless the operator says so', async () => {
   await distant.close();
 });
 
+test('a proxy of the plain port is trusted only there, and only as the peer of the connection', async () => {
+  // The port is known only once the gateway listens.
+  const portProxies = { port: 0, trusted: PROXIES };
+  const gateway = await startGateway({ portProxies, trustedProxies: ['192.0.2.1'] });
+  gateway.store.addBucket('photos', undefined, true);
+  expect(await senderOf(gateway, xff(CLIENT, 'https'))).toBe('127.0.0.1 plain');
+  portProxies.port = gateway.port;
+  expect(await senderOf(gateway, xff(CLIENT, 'https'))).toBe(`${CLIENT} TLS`);
+  expect(await senderOf(gateway, xff(`${CLIENT}, 10.0.0.2`))).toBe('10.0.0.2 plain');
+  expect(await senderOf(gateway, xff(`${CLIENT}, 192.0.2.1`))).toBe(`${CLIENT} plain`);
+  await gateway.close();
+});
+
 describe('behind a trusted proxy', () => {
   test.each<[string, Record<string, string>, string]>([
     ['says nothing', {}, '127.0.0.1 plain'],

@@ -98,6 +98,7 @@ describe('a complete configuration', () => {
     expect(hostsOf('')).toEqual([undefined, undefined, undefined]);
     expect(hostsOf('http_port = 8080')).toEqual(['127.11.12.1', '127.11.12.2', '127.11.12.3']);
     expect(hostsOf('http_port = 8080\nhttp_host = "0.0.0.0"')).toEqual(['0.0.0.0', '0.0.0.0', '0.0.0.0']);
+    expect(() => hostsOf('http_proxies = ["10.244.0.0/16"]')).toThrow(/http_proxies.*requires http_port/);
     expect(hostsOf('http_port = 8080', NODES.replaceAll('127.11.12', '10.0.0'))).toEqual(
       Array(3).fill('127.0.0.1'),
     );
