@@ -339,6 +339,23 @@ scenario('the Helm chart (needs `make test-kubernetes`)', () => {
     expect(user).toMatch(/AWS_ENDPOINT_URL='?https:\/\/s3\.example\.org'?\n/);
   });
 
+  step("only the Ingress controller can name a client's address", async () => {
+    const Condition = { IpAddress: { 'aws:SourceIp': '203.0.113.5' } };
+    const Resource = 'arn:aws:s3:::photos/a b/*';
+    const Statement = [{ Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource, Condition }];
+    const policy = writeFile('policy.json', { Version: '2012-10-17', Statement });
+    const signed = await signedWith('predastore-admin-2');
+    const ca = ['--cacert', 's3-example-org.pem'];
+    await curl('https://s3.example.org/photos?policy=', MACHINE_ADDRESS, ...signed, ...ca, '-T', policy);
+    const { podIP } = (await podOf(0)).status;
+    const read = (origin: string, address: string, ...flags: string[]) =>
+      curl(`${origin}/photos/a%20b/c`, address, '-H', 'X-Forwarded-For: 203.0.113.5', ...flags);
+    // This machine runs the controller, and has an address in the range of the pods.
+    expect(await read('http://s3.example.org:8080', podIP)).toBe('a note');
+    await expect(read(`https://${SERVICE}:8443`, podIP)).rejects.toThrow('AccessDenied');
+    await expect(read('https://s3.example.org', MACHINE_ADDRESS, ...ca)).rejects.toThrow('AccessDenied');
+  });
+
   step(
     'a scrape as the ServiceMonitor describes it gets the metrics of buckets from each pod once',
     async () => {

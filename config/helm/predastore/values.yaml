@@ -43,6 +43,9 @@ tls:
 service:
   type: ClusterIP
   port: 8443
+  # For LoadBalancer and NodePort. `Local` keeps the address of the client, and `Cluster` replaces it by that
+  # of a machine. Default: an existing Service keeps its policy, and a new one gets `Local`.
+  externalTrafficPolicy: ''
   annotations: {}
 
 ingress:
@@ -78,6 +81,9 @@ networkPolicy:
   clients: []
   # Who may reach the plain port for the Ingress controller. Default: the clients.
   proxies: []
+  # The address ranges of those proxies, such as that of all pods. On the plain port, and nowhere else, the
+  # pods take the address of the client from their X-Forwarded-For.
+  proxyAddresses: []
   # Further rules, such as one for clients of the NATS API on port 4222.
   extraRules: []
 

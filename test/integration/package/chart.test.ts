@@ -3,6 +3,19 @@
 import { describe, expect, test } from '@jest/globals';
 import { hasHelm, renderChart } from '../../support/kubernetes/render-chart.ts';
 
+const INGRESS = 'ingress.enabled=true,ingress.host=s3.example.org';
+const PROXIES =
+  'networkPolicy.enabled=true,networkPolicy.proxies[0].podSelector.matchLabels.app=traefik,networkPolicy.proxyAddresses={10.244.0.0/16}';
+
+const withService = (spec) => ({ services: { predastore: { spec } } });
+const CLUSTERS = {
+  'no cluster': undefined,
+  'a new installation': {},
+  'a ClusterIP': withService({ type: 'ClusterIP' }),
+  'the policy Cluster': withService({ externalTrafficPolicy: 'Cluster' }),
+  'the policy Local': withService({ externalTrafficPolicy: 'Local' }),
+};
+
 (hasHelm ? describe : describe.skip)('the Helm chart (needs helm)', () => {
   test.each([
     ['replicas=2', /Two pods tolerate no failure/],
@@ -24,11 +37,40 @@ import { hasHelm, renderChart } from '../../support/kubernetes/render-chart.ts';
     ['metrics.tokenSecret=token,settings.s3.metrics_token_file=/run/other', /Remove one of them/],
     ['settings.website.port=4222', /website.port/],
     ['networkPolicy.clients[0].namespace=apps', /namespace/],
+    ['service.externalTrafficPolicy=Local', /no effect on a ClusterIP/],
+    ['service.type=NodePort,service.externalTrafficPolicy=local', /externalTrafficPolicy/],
+    [`${INGRESS},networkPolicy.proxyAddresses={10.244.0.0/16}`, /select the proxies/],
+    [`${INGRESS},${PROXIES},networkPolicy.enabled=false`, /Set networkPolicy.enabled/],
+    [`${INGRESS},${PROXIES},settings.s3.http_proxies={10.0.0.1}`, /both list the proxies/],
+    [`${INGRESS},${PROXIES},ingress.backendProtocol=HTTPS,settings.s3.http_port=8080`, /port of the clients/],
     ['metrics.serviceMonitor.enabled=true,tls.existingSecret=mine', /serviceMonitor.tlsConfig/],
   ])('it refuses %s', async (value, message) => {
     await expect(renderChart('statefulset.yaml', `keys.existingSecret=mine,${value}`)).rejects.toThrow(
       message,
     );
+  });
+
+  test.each([
+    ['LoadBalancer', '', 'a new installation', 'Local'],
+    ['NodePort', '', 'a new installation', 'Local'],
+    ['LoadBalancer', '', 'a ClusterIP', 'Local'],
+    ['LoadBalancer', '', 'the policy Cluster', 'Cluster'],
+    ['NodePort', '', 'the policy Local', 'Local'],
+    ['NodePort', 'Local', 'the policy Cluster', 'Local'],
+    ['LoadBalancer', 'Cluster', 'a new installation', 'Cluster'],
+    ['ClusterIP', '', 'the policy Local', undefined],
+    ['LoadBalancer', '', 'no cluster', 'Local'],
+    ['NodePort', '', 'no cluster', undefined],
+  ])('a %s with the value "%s" and %s has the traffic policy %s', async (type, value, cluster, policy) => {
+    const values = `keys.existingSecret=mine,service.type=${type},service.externalTrafficPolicy=${value}`;
+    const service = await renderChart('service.yaml', values, CLUSTERS[cluster]);
+    expect(/externalTrafficPolicy: (\w+)/.exec(service)?.[1]).toBe(policy);
+  });
+
+  test('the pods trust the addresses of the Ingress controller only on the plain port', async () => {
+    const pods = await renderChart('statefulset.yaml', `keys.existingSecret=mine,${INGRESS},${PROXIES}`);
+    expect(pods).toMatch(/http_proxies = \[\\?"10\.244\.0\.0\/16/);
+    expect(pods).not.toContain('trusted_proxies');
   });
 
   describe('the encryption key', () => {

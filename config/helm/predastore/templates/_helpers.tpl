@@ -48,6 +48,23 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 {{- end }}
 
+{{/*
+The externalTrafficPolicy of the Service, or nothing. `Local` makes a node port answer only on machines with
+a pod, so a Service that is published already keeps its policy. Without a cluster to look at, a NodePort may
+be such a Service. A load balancer finds those machines by itself.
+*/}}
+{{- define "predastore.trafficPolicy" -}}
+{{- if ne .Values.service.type "ClusterIP" -}}
+{{- $installed := ((lookup "v1" "Service" .Release.Namespace (include "predastore.name" .)).spec).externalTrafficPolicy -}}
+{{- $policy := .Values.service.externalTrafficPolicy | default $installed -}}
+{{- if $policy -}}
+{{ $policy }}
+{{- else if or (eq .Values.service.type "LoadBalancer") (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "") -}}
+Local
+{{- end -}}
+{{- end -}}
+{{- end }}
+
 {{/* Not empty if the Ingress controller connects to a plain port beside the one with TLS. */}}
 {{- define "predastore.hasPlainBackend" -}}
 {{- if and (.Values.ingress).enabled .Values.tls.enabled (ne (.Values.ingress).backendProtocol "HTTPS") }}true{{ end -}}
@@ -58,6 +75,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- $s3 := dict -}}
 {{- if (.Values.metrics).tokenSecret }}{{ $_ := set $s3 "metrics_token_file" "/run/metrics/token" }}{{ end -}}
 {{- if include "predastore.hasPlainBackend" . }}{{ $s3 = merge $s3 (dict "http_port" 8080 "http_host" "0.0.0.0") }}{{ end -}}
+{{- with (.Values.networkPolicy).proxyAddresses }}{{ $_ := set $s3 "http_proxies" . }}{{ end -}}
 {{- mergeOverwrite (empty $s3 | ternary (dict) (dict "s3" $s3)) (deepCopy (.Values.settings | default dict)) | toYaml -}}
 {{- end }}
 

@@ -53,6 +53,20 @@
 {{- if and (.Values.networkPolicy).enabled (.Values.networkPolicy).proxies (not ((include "predastore.settings" . | fromYaml).s3).http_port) -}}
 {{ fail "networkPolicy.proxies has no effect, because the pods have no separate plain port. List the proxies in networkPolicy.clients." }}
 {{- end -}}
+{{- if (.Values.networkPolicy).proxyAddresses -}}
+{{- if not (and .Values.networkPolicy.enabled .Values.networkPolicy.proxies) -}}
+{{ fail "With networkPolicy.proxyAddresses, whoever reaches the plain port from those addresses can name any address as its own. Set networkPolicy.enabled, and select the proxies in networkPolicy.proxies." }}
+{{- end -}}
+{{- if hasKey ((.Values.settings).s3 | default dict) "http_proxies" -}}
+{{ fail "networkPolicy.proxyAddresses and settings.s3.http_proxies both list the proxies. Remove one of them." }}
+{{- end -}}
+{{- if and (.Values.ingress).enabled (not (include "predastore.hasPlainBackend" .)) -}}
+{{ fail "networkPolicy.proxyAddresses has no effect on this Ingress, whose controller uses the port of the clients. Set tls.enabled to true, and ingress.backendProtocol to HTTP." }}
+{{- end -}}
+{{- end -}}
+{{- if and .Values.service.externalTrafficPolicy (eq .Values.service.type "ClusterIP") -}}
+{{ fail "service.externalTrafficPolicy has no effect on a ClusterIP. Set service.type to LoadBalancer or NodePort, or remove it." }}
+{{- end -}}
 {{- $monitor := (.Values.metrics).serviceMonitor | default dict -}}
 {{- if and $monitor.enabled .Values.tls.existingSecret (not $monitor.tlsConfig) -}}
 {{ fail "Prometheus must verify the certificate of tls.existingSecret. Set metrics.serviceMonitor.tlsConfig to its `ca` and a `serverName` that it lists." }}

@@ -8,6 +8,9 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
+  {{- with include "predastore.trafficPolicy" . }}
+  externalTrafficPolicy: {{ . }}
+  {{- end }}
   selector: {{- include "predastore.selector" . | nindent 4 }}
   ports:
     - { name: s3, port: {{ .Values.service.port }}, targetPort: s3 }
