@@ -22,6 +22,7 @@ const CHANGES_LAYOUT =
   /^(rs set|class (set|apply)|node (set|add|drain|remove)|disk (add|drain|replace)|metadata move) /;
 const DISCARD = /"predastore (lost discard[^"]*)"/;
 const REPLACE_DISK = /`predastore (disk replace [^`]*)`/;
+const REBUILD_INDEX = /If the error persists, stop the node, run `s3d (rebuild-index[^`]*)`/;
 const RETIRE_TRIES = 6;
 const FAILED_DISK = /^Disk (\d+) of node (\d+) (?:has failed|is read-only)/;
 /** Printed commands that are safe to run as they stand. */
@@ -266,7 +267,9 @@ export class Operator {
       .disks.find((one) => String(one.disk) === disk);
     const drive = host.machine.files.diskAt(path);
     if (this.lostDisks.delete(drive)) this.#emptyDisks.add(drive);
-    if (this.#emptyDisks.has(drive)) {
+    const [, rebuild] = REBUILD_INDEX.exec(problem) ?? [];
+    if (rebuild !== undefined) await this.#rebuildIndex(host, rebuild);
+    else if (this.#emptyDisks.has(drive)) {
       drive.endFaults();
       const command = REPLACE_DISK.exec(problem)?.[1] ?? `disk replace ${disk} --node ${node}`;
       const where = this.#chance.pick([host, ...site.hosts.filter(({ isReady }) => isReady)]);
@@ -275,6 +278,18 @@ export class Operator {
       await site.within(`${host.name} stops`, host.stop());
       host.start();
     }
+  }
+
+  async #rebuildIndex(host: Host, command: string): Promise<void> {
+    const site = this.#site;
+    this.#events.remedy('rebuild-index');
+    await site.within(`${host.name} stops`, host.stop());
+    const { code, stderr } = await site.within(
+      `"s3d ${command}" ends`,
+      host.launch(command.split(' '), 's3d').outcome,
+    );
+    if (code !== 0) throw new Violation(`the printed "s3d ${command}" fails: ${stderr}`);
+    host.start();
   }
 
   async #discard(command: string): Promise<void> {

@@ -6,6 +6,7 @@ import { CLOCKS } from './clocks.ts';
 import { COMMANDS } from './commands.ts';
 import type { Action, Needs } from './context.ts';
 import { DAMAGE } from './damage/damage.ts';
+import { READ_ERRORS } from './damage/read-errors.ts';
 import { LOSSY, RECOVERABLE } from './disasters.ts';
 import { LOSSES, LOSSES_OF_SHARDS, OUTAGES } from './faults.ts';
 import { HEALTH_CASES } from './health-cases.ts';
@@ -29,6 +30,7 @@ const TABLES: readonly (readonly [Table, Needs])[] = [
   [TRAFFIC, { stateCalls: 20 }],
   [HEALTH_CASES, { thorough: 0 }],
   [DAMAGE, { thorough: 0.2 }],
+  [READ_ERRORS, { weight: 0.6, thorough: 0.1, stateCalls: 40, hasSmallLimits: true }],
   [SLOWNESS, { weight: 0.5, thorough: 0, stateCalls: 0, hasSmallLimits: false }],
   [CLOCKS, { weight: 0.5 }],
   [RECOVERABLE, {}],

@@ -2,6 +2,7 @@
 
 import type { Context } from '../context.ts';
 import { Violation } from '../violation.ts';
+import { indexOf } from './bad-sectors.ts';
 import { kill, NOTICED_MS, requireS3d, runS3d, send, start, stop, storesOf, type Case } from './steps.ts';
 import { filesNamed, flip, LMDB_MAGIC_AT, offsetsOf, spoil, withFileFaults } from './tampering.ts';
 
@@ -12,7 +13,6 @@ const DENSE_BYTES = 1_000;
 const COMPACTED_MS = 25_000;
 
 const anyStore = (context: Context): string => context.chance.pick(storesOf(context));
-const indexOf = (store: string): string => `${store}/index/data.mdb`;
 
 export const STORE_CASES: Readonly<Record<string, Case>> = {
   'pages of an index are corrupt under load': async (context) => {

@@ -9,11 +9,11 @@ import { bytesOf, decodeGroup, latin1Of, rowsOf } from '../../../../src/metadata
 import { isViewCorruption } from '../../../../src/metadata/rows/view-rows.ts';
 import { RECORD_TABLES, TABLES } from '../../../../src/metadata/rows/view-tables.ts';
 import { FORMAT_9_FILE } from '../../../../src/metadata/rows/view-upgrade.ts';
-import { VIEW_FILE } from '../../../../src/metadata/view/view-file.ts';
 import type { Context } from '../context.ts';
 import { endOutages, OUTAGES } from '../faults.ts';
 import { readTables } from '../os/files/lmdb-file.ts';
 import { ACCOUNTS } from '../workload/world.ts';
+import { viewOf } from './bad-sectors.ts';
 import { send, start, stop, type Case } from './steps.ts';
 import {
   flip,
@@ -41,8 +41,6 @@ const SENDER_FAULTS: readonly FileFault[] = [
 ];
 /** LMDB syncs a new file once, and twice for each table, before the first rows are written. */
 const FIRST_ROWS_FAULT: FileFault = [NEW_VIEW, 'fdatasync', 1 + 2 * (TABLES.length + 1)];
-
-const viewOf = ({ host }: Context): string => `${host.nodeDirectory}/view/${VIEW_FILE}`;
 
 /** These need another node, which sends its view. */
 export const VIEW_CASES: Readonly<Record<string, Case>> = {

@@ -25,6 +25,8 @@ const REGRESSIONS = {
     'the power is cut while space is freed',
     // Commits share their syncs, and none times out.
     'many clients write to one slow disk',
+    // The node serves, and keeps its index.
+    'free pages cannot be read',
   ],
   // Unequal disks refuse a write without parity, and deleting makes room.
   'two-disks': ['a tenth of the objects is deleted'],
@@ -33,9 +35,15 @@ const REGRESSIONS = {
     'a clock is ahead',
     // The verdict is not Healthy while a shard is missing.
     'a write misses a node whose view stands still',
+    // The nodes keep their views, and return by themselves.
+    'no view can be read during one start',
   ],
-  // A majority of wrong clocks deletes nothing.
-  'three-machines': ['all clocks have the same error'],
+  'three-machines': [
+    // A majority of wrong clocks deletes nothing.
+    'all clocks have the same error',
+    // The nodes keep their views, and return by themselves.
+    'no view can be read during one start',
+  ],
   // The verdict names the remedy for a recovered disk that has no kind.
   'four-machines': ['the system disk is lost'],
 };
@@ -49,6 +57,9 @@ const BASICS = {
     'objects are encoded again, and then rebuilt',
     'calls fail while objects are written and encoded again',
     'shards are slow beside a failed disk',
+    // Read errors lose no shard, whether they pass or last.
+    'read errors of indexes pass',
+    'read errors of indexes last',
   ],
   // Reads are current with and without leases, a drain keeps every shard, and load fails no request.
   'three-machines': [

@@ -5,4 +5,5 @@ export const s3d = () => import('../../../../src/bin/s3d.ts');
 export const predastore = () => import('../../../../src/bin/predastore.ts');
 export const monitor = () => import('./monitor.ts');
 export const workload = () => import('../workload/workload.ts');
+export const httpsClient = () => import('../workload/https-request.ts');
 export const administrator = () => import('./recreate-stream.ts');

@@ -1,5 +1,6 @@
 // What simulated files and LMDB do under faults, which the comparison with the real ones cannot show.
 
+import { constants } from 'node:fs';
 import { causeOfCommit } from '../../../../../src/base/platform/lmdb-commit.ts';
 import { BINARY, fileBench, LMDB_OPTIONS } from './bench.ts';
 import { fileHolesOf } from './file-holes.ts';
@@ -137,6 +138,15 @@ describe('files', () => {
     expect(() => fs.writeSync(descriptor, Buffer.alloc(KIB), 0, KIB, 4 * KIB)).toThrow(failing('EIO'));
     fs.writeSync(descriptor, Buffer.alloc(4 * KIB), 0, 4 * KIB, 4 * KIB);
     expect(readAt(0)).toBe(12 * KIB);
+  });
+
+  test('a bad sector fails its whole unit of the page cache, but only its own page of a direct read', () => {
+    const { files, start } = fileBench(1);
+    files.writeFile('/file', Buffer.alloc(48 * KIB, 1));
+    Object.assign(files.diskAt('/file'), { cacheUnitPages: 4 }).failPages('/file', [6]);
+    const { fs } = start();
+    const readWith = (flags: number) => fs.readSync(fs.openSync('/file', flags), Buffer.alloc(48 * KIB));
+    expect([readWith(constants.O_RDONLY), readWith(constants.O_DIRECT)]).toEqual([16 * KIB, 24 * KIB]);
   });
 
   test('a restored tree has the old bytes and modification times in new inodes', async () => {

@@ -2,34 +2,33 @@
 
 import type * as real from '../../../../../src/base/platform/lmdb-pages.ts';
 import { Content, PAGE_BYTES } from '../../../content.ts';
-import { META_PAGES, Snapshot } from './lmdb-file.ts';
+import { META_PAGES, pagesOf, pointerTo, Snapshot } from './lmdb-file.ts';
 
-type Readable = Parameters<typeof real.areInFreePages>[0];
-
-/** Copies the file around the bad pages. A tree that cannot be followed in the copy counts as using them. */
+/** Like the real search, it reads single pages, and neither the leaves nor the pages in question. */
 export const areInFreePages: typeof real.areInFreePages = async (file, positions) => {
   const pages = positions.map((position) => Math.floor(position / PAGE_BYTES));
-  if (pages.some((page) => page < META_PAGES)) return false;
   const content = new Content();
-  await copy(file, content, 0, META_PAGES);
-  try {
-    const used = new Uint8Array(new Snapshot(content).meta.lastPage + 1);
-    let first = META_PAGES;
-    for (const end of [...pages.filter((page) => page < used.length), used.length].sort((a, b) => a - b)) {
-      await copy(file, content, first, end);
-      first = end + 1;
+  /** Returns false if the node has one of the pages. */
+  const load = async (pointer: Buffer): Promise<boolean> => {
+    const [first, count] = pagesOf(pointer);
+    for (let page = first; page < first + count; page += 1) {
+      const bytes = Buffer.alloc(PAGE_BYTES);
+      if (pages.includes(page) || (await file.pread(bytes, page * PAGE_BYTES)) === 0) return false;
+      content.write(bytes, page * PAGE_BYTES);
     }
-    content.resize(used.length * PAGE_BYTES);
+    return true;
+  };
+  try {
+    if (!(await load(pointerTo(0, META_PAGES)))) return false;
+    const { root, lastPage } = new Snapshot(content).meta;
+    if (!(await load(root))) return false;
+    for (const table of new Snapshot(content).tables()) if (!(await load(table.value))) return false;
+    const used = new Uint8Array(lastPage + 1);
     new Snapshot(content).markPages(used);
     return pages.every((page) => used[page] !== 1);
   } catch (error) {
+    // LMDB's errors have numeric codes: the trees are corrupt, or have changed meanwhile.
     if (typeof (error as { code?: unknown }).code === 'number') return false;
     throw error;
   }
 };
-
-async function copy(file: Readable, into: Content, firstPage: number, endPage: number): Promise<void> {
-  const bytes = Buffer.alloc((endPage - firstPage) * PAGE_BYTES);
-  await file.pread(bytes, firstPage * PAGE_BYTES);
-  into.write(bytes, firstPage * PAGE_BYTES);
-}

@@ -73,6 +73,11 @@ export class MachineDisk {
   failAll = false;
   /** Changes fail with EROFS. */
   isReadOnly = false;
+  /**
+   * Linux caches so many adjacent pages as one unit, except at the beginning of a file. A bad sector fails the
+   * whole unit, unless a read bypasses the page cache.
+   */
+  cacheUnitPages = 1;
   /** Set when `failsCall` fails a call. The durability checker resets it. */
   hasFailedCall = false;
   /** Replaced by a power cut, an unmount and `erase`. Descriptors of an earlier one fail with EIO. */

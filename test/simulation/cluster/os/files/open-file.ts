@@ -7,7 +7,7 @@ import { fileError, notImplemented } from './errors.ts';
 import type { Entry, MachineDisk } from './machine-disk.ts';
 import { Stats } from './stats.ts';
 
-const { O_APPEND, O_RDONLY, O_WRONLY, O_RDWR } = constants;
+const { O_APPEND, O_DIRECT, O_RDONLY, O_WRONLY, O_RDWR } = constants;
 
 /** Who makes a call. */
 export interface Caller {
@@ -69,12 +69,15 @@ export class DiskFile implements OpenFile {
     return bytes;
   }
 
-  /** The first position from `start` up to `end` that lies in a page with a bad sector. */
+  /** The first position from `start` up to `end` that a bad sector makes unreadable. */
   firstUnreadable(start: number, end: number): number | undefined {
     const pages = this.#unreadablePages;
     if (pages === undefined) return undefined;
+    const unitPages = (this.#flags & O_DIRECT) === 0 ? this.disk.cacheUnitPages : 1;
+    const unitOf = (page: number): number => (page < unitPages ? page : page - (page % unitPages));
+    const units = new Set([...pages].map(unitOf));
     for (let at = start; at < end; at += PAGE_BYTES - (at % PAGE_BYTES))
-      if (pages.has(Math.floor(at / PAGE_BYTES))) return at;
+      if (units.has(unitOf(Math.floor(at / PAGE_BYTES)))) return at;
     return undefined;
   }
 
