@@ -9,11 +9,11 @@ import { isDeviceError, messageOf, PredastoreError } from '../../base/core/error
 import { VIEW_RESERVE_BYTES } from '../../base/core/limits.ts';
 import { systemFiles, type OpenFile } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
+import { declaredFileBytes, readMetaPages } from '../../base/platform/lmdb-meta-pages.ts';
+import { repairUnusedPages } from '../../base/platform/lmdb-repair.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { readMappedFile } from '../../base/platform/mapped-file.ts';
 import { VIEW_PAGE_BYTES } from '../rows/view-tables.ts';
-import { declaredFileBytes, readMetaPages } from './meta-pages.ts';
-import { repairUnusedPages } from './unreadable-pages.ts';
 
 export const VIEW_VERSION = 10;
 /**
@@ -94,7 +94,7 @@ async function checkFile(
 
 /** A failure is only logged, because the view may be usable without the repair. */
 function repair(path: string, logger: Logger | undefined): Promise<void> {
-  return repairUnusedPages(path).then(
+  return repairUnusedPages(systemFiles, path).then(
     (pages) => {
       if (pages > 0)
         logger?.warn('Rewrote unreadable pages of the metadata view that held no data. Check the disk.', {

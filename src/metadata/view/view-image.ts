@@ -7,10 +7,10 @@
 
 import { isDeviceError, PredastoreError } from '../../base/core/errors.ts';
 import { PAGE_BYTES, systemFiles, type OpenFile } from '../../base/platform/files.ts';
+import { declaredFileBytes, readMetaPages } from '../../base/platform/lmdb-meta-pages.ts';
 import { areInFreePages } from '../../base/platform/lmdb-pages.ts';
 import { BAD_PAGES_MAX } from '../../base/platform/mapped-file.ts';
 import type { SpaceAccount } from '../../base/platform/space-account.ts';
-import { declaredFileBytes, readMetaPages } from './meta-pages.ts';
 
 const META_READS_MAX = 100;
 const COPIED_AT_ONCE_BYTES = 1024 * 1024;

@@ -13,7 +13,7 @@ import { SpaceReserve } from '../data-directory/space-reserve.ts';
 import { requireStartupSpace } from '../data-directory/startup-space.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { openLmdbTables } from '../segments/index/lmdb-tables.ts';
-import { readIndex } from '../segments/index/read-index.ts';
+import { readAndRepairIndex, readIndex } from '../segments/index/read-index.ts';
 import { rebuildIndex, type RebuildOptions } from '../segments/index/rebuild-index.ts';
 import { openSegmentStore } from '../segments/segment-store.ts';
 import type { DiskStore } from '../segments/shard-store.ts';
@@ -57,7 +57,9 @@ export async function openDisk(plan: OpenPlan): Promise<OpenOutcome> {
   const problem = await whyMissing(plan);
   if (problem !== undefined) return { kind: 'missing', problem };
   const writeProblem = await plan.access.problem();
-  const unreadable = await readIndex(files, directory, { bytesMax: plan.readBytesMax });
+  const unreadable = await (writeProblem === undefined
+    ? readAndRepairIndex(plan.options, plan.readBytesMax)
+    : readIndex(files, directory, { bytesMax: plan.readBytesMax }));
   if (unreadable !== undefined)
     return writeProblem === undefined
       ? openWritable(plan, unreadable)

@@ -2,7 +2,7 @@
 //
 // It is a copy-on-write tree like the real one, so it keeps its size under steady changes, leaves old rows in
 // free pages, and has no checksums. Its two meta pages have LMDB's layout, because the product reads them
-// (src/metadata/view/view-file.ts). The rest is simpler: a tree always has three levels. The root has a row
+// (src/base/platform/lmdb-meta-pages.ts). The rest is simpler: a tree always has three levels. The root has a row
 // for each table, a table has a row for each of its leaves, and a node takes as many adjacent pages as it needs.
 
 import { PAGE_BYTES, type Content } from '../../../content.ts';

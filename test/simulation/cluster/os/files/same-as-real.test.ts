@@ -7,7 +7,7 @@ import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import * as realLmdb from 'lmdb';
-import { declaredFileBytes } from '../../../../../src/metadata/view/meta-pages.ts';
+import { declaredFileBytes } from '../../../../../src/base/platform/lmdb-meta-pages.ts';
 import { SeededChance } from '../../../../support/seeded-chance.ts';
 import { BINARY, fileBench, LMDB_OPTIONS } from './bench.ts';
 import { readTables } from './lmdb-file.ts';

@@ -1,4 +1,4 @@
-// Repairs the file of a view whose bad sectors lie in pages without data.
+// Repairs an LMDB file whose bad sectors lie in pages without data.
 //
 // LMDB writes rows only to free pages, so those are the ones that a power cut can leave unreadable. A write
 // of the whole page makes the disk replace the sector, and needs no room for a copy. To skip the page would
@@ -6,21 +6,21 @@
 //
 // Invariant: a page is written only if the disk cannot read it, and the last transaction does not need it.
 
-import { isDeviceError } from '../../base/core/errors.ts';
-import { PAGE_BYTES, systemFiles, type OpenFile } from '../../base/platform/files.ts';
-import { areInFreePages } from '../../base/platform/lmdb-pages.ts';
-import { BAD_PAGES_MAX } from '../../base/platform/mapped-file.ts';
-import { META_PAGES, olderMetaPage, readMeta } from './meta-pages.ts';
+import { isDeviceError } from '../core/errors.ts';
+import { PAGE_BYTES, type Files, type OpenFile } from './files.ts';
+import { areInFreePages } from './lmdb-pages.ts';
+import { BAD_PAGES_MAX } from './mapped-file.ts';
+import { META_PAGES, olderMetaPage, readMeta } from './lmdb-meta-pages.ts';
 
 const PIECE_BYTES = 256 * PAGE_BYTES;
 /** A page begins with its number (8 bytes) and the transaction that wrote it (8). */
 const WRITER_AT = 8;
 
-/** Returns the number of pages that it has written. Nothing may be writing the view. */
-export async function repairUnusedPages(path: string): Promise<number> {
-  const file = await systemFiles.open(path, 'update');
+/** Returns the number of pages that it has written. Nothing may be writing the file. */
+export async function repairUnusedPages(files: Files, path: string): Promise<number> {
+  const file = await files.open(path, 'update');
   try {
-    const reader = new PageReader(path, file);
+    const reader = new PageReader(files, path, file);
     const contents = await replacementPages(reader, await file.sizeBytes());
     if (contents.size === 0) return 0;
     // A power cut must not bring back the transaction before the last one, which may need these pages.
@@ -87,18 +87,20 @@ function writerOf(page: Buffer, number: number): bigint {
 
 /** Reads single pages past the page cache where that has failed, so that only a bad page is unreadable. */
 class PageReader implements Pick<OpenFile, 'pread'> {
+  readonly #files: Files;
   readonly #path: string;
   readonly #file: OpenFile;
   readonly #failedPieces = new Set<number>();
 
-  constructor(path: string, file: OpenFile) {
+  constructor(files: Files, path: string, file: OpenFile) {
+    this.#files = files;
     this.#path = path;
     this.#file = file;
   }
 
   async pread(into: Uint8Array, position: number): Promise<number> {
     const isUncached = into.length === PAGE_BYTES && this.#failedPieces.has(pieceOf(position));
-    const page = isUncached ? await systemFiles.readUncached?.(this.#path, position) : undefined;
+    const page = isUncached ? await this.#files.readUncached?.(this.#path, position) : undefined;
     return page?.copy(into) ?? this.#file.pread(into, position);
   }
 
