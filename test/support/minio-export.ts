@@ -67,11 +67,15 @@ export function entriesOf({ policies = {}, users = {}, groups = {}, serviceAccou
       secretKey: secretOf(id),
       status: 'on',
       groups: null,
-      claims: {
-        parent: account.parent,
-        'sa-policy': statements ? 'embedded-policy' : 'inherited-policy',
-        ...claims,
-      },
+      expiration: '1970-01-01T00:00:00Z',
+      claims:
+        claims === null
+          ? null
+          : {
+              parent: account.parent,
+              'sa-policy': statements ? 'embedded-policy' : 'inherited-policy',
+              ...claims,
+            },
       sessionPolicy: statements ? documentOf(statements) : null,
       ...account,
     })),

@@ -45,7 +45,7 @@ export type Json = Readonly<Record<string, unknown>>;
 export const VERSION_WITH_VARIABLES = '2012-10-17';
 const VERSIONS: ReadonlySet<string> = new Set([VERSION_WITH_VARIABLES, '2008-10-17']);
 const DOCUMENT_FIELDS: ReadonlySet<string> = new Set(['Version', 'Id', 'Statement']);
-const STATEMENT_FIELDS: ReadonlySet<string> = new Set([
+export const STATEMENT_FIELDS: ReadonlySet<string> = new Set([
   ...[
     'Sid',
     'Effect',

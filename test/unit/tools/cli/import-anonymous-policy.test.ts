@@ -63,6 +63,6 @@ test.each([
   expect(translated(statements).leftOut).toContain(words);
 });
 
-test('refuses a statement with an unknown field', () => {
-  expect(() => translated([{ ...READ, NotPrincipal: '*' }])).toThrow('unknown form');
+test('refuses a statement that is malformed', () => {
+  expect(() => translated([{ ...READ, Effect: 'Maybe' }])).toThrow('unknown form');
 });

@@ -58,8 +58,7 @@ describe('a damaged or hostile archive', () => {
     ['".members[0]"', () => exportOf({ groups: { staff: { members: ['\u009b2J'] } } })],
     ['more than 5000', () => exportOf({ users: crowd() })],
     ['".Statement[0].Effect"', () => withStatement({ ...deny('*', '*'), Effect: 'deny' })],
-    ['".Statement[0]"', () => withStatement({ ...allow('*', '*'), Unless: 'x' })],
-    ['".Statement[0]"', () => withStatement({ ...allow('*', '*'), Action: [] })],
+    ['without their claims', () => withAccount('job', { parent: 'app', claims: null })],
     ['both a user and a service account', () => withAccount('app', { parent: 'app' })],
     ['two ids', () => withAccount('job', { parent: 'app', accessKey: 'admin' })],
     [
@@ -189,7 +188,7 @@ describe('a translated policy', () => {
     const reads = ['a/x', 'b/x/y', 'b/x'].map((key) => isAllowed(user, 's3:getobject', key));
     expect([...reads, isAllowed(user, 's3:putobject', 'c/x')]).toEqual([false, false, true, false]);
     expect(messagesOf(user)).toMatch(
-      /An Allow of the policy "p".*\nA Deny.*s3:versionid.*\nA Deny.*variable/,
+      /An Allow of the policy "p".*\nA Deny.*s3:versionid.*\nA Deny.*SourceIp/,
     );
   });
 

@@ -14,6 +14,7 @@ import { BUCKET_POLICY_BYTES_MAX } from '../../../../base/core/limits.ts';
 import { S3Error } from '../../../../contracts/s3-errors.ts';
 import { isObject } from '../../../../contracts/stored-fields.ts';
 import { statementsOf, withSortedLists, type PortablePolicy } from './portable-policy.ts';
+import { UnknownParts } from './unknown-parts.ts';
 import { ActionRules } from './identities/action-rules.ts';
 import { grantsOf, withConditions, type Grant } from './identities/action-table.ts';
 import { DIFFERENCES, type ListDifference } from './identities/differences.ts';
@@ -27,6 +28,7 @@ import {
 import { Effort, hasWildcard, TooComplex } from './identities/resource-patterns.ts';
 
 const CALLER = { userName: '', type: 'Anonymous', groups: [] } as const;
+const TITLE = 'the policy';
 /** The principals that match the empty name at MinIO. */
 const ANONYMOUS_PRINCIPAL = /^\**(\?|$)/;
 const MAY_WIDEN = [DIFFERENCES.questionMark, DIFFERENCES.sourceIp];
@@ -36,13 +38,13 @@ const TOO_LARGE = 'its translation is too large; write a shorter policy here';
 /** Throws S3Error if the text is no policy of MinIO. */
 export function anonymousPolicyOf(text: string, bucket: string): PortablePolicy {
   const written = statementsOf(text);
-  const listed = new Set(written.every(isForAnonymous) ? [] : [NAMES_USERS]);
+  const listed = new Set(written.some((one) => isForAnonymous(one) === false) ? [NAMES_USERS] : []);
   const list: ListDifference = (difference) => {
     if (difference.isLoss || MAY_WIDEN.includes(difference)) listed.add(difference.message);
   };
   const resolved = written
-    .filter(isForAnonymous)
-    .flatMap((one) => resolveStatement(checked(one), { caller: CALLER, title: 'the policy', list }));
+    .filter((one) => isForAnonymous(one) ?? unknownPartsOf(one, list).remainsWithout(['its principal']))
+    .flatMap((one) => resolveStatement(checked(one), { caller: CALLER, title: TITLE, list }));
   try {
     const value = documentOf(statementsOfGrants(grantsIn(bucket, resolved, list)), text);
     return { value, ...(listed.size > 0 && { leftOut: [...listed].join(' ') }) };
@@ -52,19 +54,22 @@ export function anonymousPolicyOf(text: string, bucket: string): PortablePolicy 
   }
 }
 
-function isForAnonymous({ Principal }: Json): boolean {
-  const names = allOf(isObject(Principal) ? Principal['AWS'] : Principal);
-  if (names.length === 0) throw unknownForm();
-  return names.some((name) => typeof name === 'string' && ANONYMOUS_PRINCIPAL.test(name));
+/** Undefined if the principal has a form that MinIO does not write. */
+function isForAnonymous({ Principal, NotPrincipal }: Json): boolean | undefined {
+  const { AWS, ...others } = isObject(Principal) ? Principal : { AWS: Principal === '*' ? '*' : undefined };
+  const names = allOf(AWS);
+  const isKnown = NotPrincipal === undefined && Object.keys(others).length === 0 && names.length > 0;
+  if (!isKnown || !names.every((name) => typeof name === 'string')) return undefined;
+  return names.some((name) => ANONYMOUS_PRINCIPAL.test(name));
 }
 
-function checked({ Principal: _, ...statement }: Json): MinioStatement {
-  if (MINIO_STATEMENT(statement) !== undefined) throw unknownForm();
-  return statement as MinioStatement;
+function unknownPartsOf({ Effect }: Json, list: ListDifference): UnknownParts {
+  return new UnknownParts(Effect !== 'Allow', TITLE, list);
 }
 
-function unknownForm(): S3Error {
-  return new S3Error('MalformedPolicy', 'A statement has an unknown form. Write the policy again here.');
+function checked({ Principal: _, NotPrincipal: _excluded, ...statement }: Json): MinioStatement {
+  if (MINIO_STATEMENT(statement) === undefined) return statement as MinioStatement;
+  throw new S3Error('MalformedPolicy', 'A statement has an unknown form. Write the policy again here.');
 }
 
 function grantsIn(bucket: string, all: readonly ResolvedStatement[], list: ListDifference): readonly Grant[] {
@@ -116,7 +121,9 @@ function documentOf(statements: readonly Json[], original: string): string | und
 /** The fields of a document, and its statements split by action and resource. */
 function partsOf(text: string): ReadonlySet<string> {
   const rows = statementsOf(withSortedLists(text)).flatMap((one) => {
-    const shared = ['Effect', 'Principal', 'Condition', 'NotAction', 'NotResource'].map((name) => one[name]);
+    const shared = Object.entries(one)
+      .filter(([field]) => !['Sid', 'Action', 'Resource'].includes(field))
+      .sort(([a], [b]) => (a < b ? -1 : 1));
     return allOf(one['Action'] ?? '').flatMap((action) =>
       allOf(one['Resource'] ?? '').map((resource) => JSON.stringify([shared, action, resource])),
     );

@@ -35,7 +35,9 @@ export const DIFFERENCES = {
       `An Allow of ${policy} grants less or nothing, because ${part} does not mean the same here. Grant the access with aws iam put-user-policy, or to anonymous callers with aws s3api put-bucket-policy.`,
     ),
   widenedDeny: (policy: string, part: string) =>
-    loss(`A Deny of ${policy} applies more widely, because ${part} does not mean the same here. ${REWRITE}.`),
+    loss(
+      `A Deny of ${policy} applies more widely, because ${part} does not mean the same here. Change the policy at the source and import again.`,
+    ),
   notResource: loss(
     `A NotResource became a Deny, which also overrides the other Allow statements for those resources. ${REWRITE}.`,
   ),
@@ -46,7 +48,7 @@ export const DIFFERENCES = {
     'A ? in a resource or a prefix matches one character here, and one byte at MinIO. Review the policy if keys have characters outside ASCII.',
   ),
   sourceIp: note(
-    'A condition on aws:SourceIp is kept. MinIO believed the header X-Forwarded-For, so check which addresses the nodes see behind a proxy.',
+    'The policy has a condition on aws:SourceIp. MinIO believed the header X-Forwarded-For, so check which addresses the nodes see behind a proxy.',
   ),
   administration: note(
     'The admin:, kms: and sts: actions are not imported, and no imported user is an administrator. For one, run: predastore key add',
@@ -55,10 +57,12 @@ export const DIFFERENCES = {
     'The rights to configure replication and to write replicas are not imported. For a replicating site, run: predastore key add --replication',
   ),
   missingPolicy: (policy: string) =>
-    note(`The attached policy ${policy} does not exist, and is ignored as at MinIO.`),
+    note(`The attached policy ${policy} is not in the archive, and is ignored.`),
   disabledGroup: (group: string) =>
-    note(`No rights: as at MinIO, the disabled group ${group} suspends all policies of its members.`),
-  noRights: note('No rights, as at MinIO. To grant some, use aws iam put-user-policy.'),
+    note(
+      `No rights: the disabled group ${group} suspends all policies of its members, as MinIO does since March 2024. To import their other rights, remove them from the group at MinIO and import again.`,
+    ),
+  noRights: note('The import grants no rights. To grant some, use aws iam put-user-policy.'),
   externalUsers: note(
     'The archive attaches policies to users or groups of LDAP or OpenID Connect, which are not imported. Create roles for them: see docs/guide/roles.md.',
   ),

@@ -17,7 +17,7 @@ import { applyIdentities } from './apply-identities.ts';
 import { ARCHIVE_BYTES_MAX, ArchiveTooLarge } from './archive-limits.ts';
 import { DIFFERENCES } from './differences.ts';
 import { IdentityReport } from './identity-report.ts';
-import { readExport, type MinioExport } from './minio-export.ts';
+import { ArchiveTooOld, FIRST_COMPLETE_RELEASE, readExport, type MinioExport } from './minio-export.ts';
 import { planIdentities, type PlannedIdentity } from './plan-identities.ts';
 import { ArchiveProblem } from './zip-archive.ts';
 
@@ -81,15 +81,19 @@ async function planFor(
     return { found, planned: planIdentities(found, rootUserOf(flags, found)) };
   } catch (error) {
     if (!(error instanceof ArchiveProblem)) throw error;
-    const remedy =
-      error instanceof ArchiveTooLarge
-        ? 'Remove unused identities and policies at MinIO, or simplify the policies, and export again'
-        : 'Create one with "mc admin cluster iam export ALIAS"';
     throw new CommandError(
       EXIT.failed,
-      `${file === '-' ? 'the standard input' : file} is not a usable export of MinIO's identities: ${error.message}. ${remedy}. Nothing was changed.`,
+      `${file === '-' ? 'the standard input' : file} is not a usable export of MinIO's identities: ${error.message}. ${remedyFor(error)}. Nothing was changed.`,
     );
   }
+}
+
+function remedyFor(problem: ArchiveProblem): string {
+  if (problem instanceof ArchiveTooOld)
+    return `Upgrade MinIO to ${FIRST_COMPLETE_RELEASE} or later, and export again`;
+  return problem instanceof ArchiveTooLarge
+    ? 'Remove unused identities and policies at MinIO, or simplify the policies, and export again'
+    : 'Create one with "mc admin cluster iam export ALIAS"';
 }
 
 async function bytesIn(file: string): Promise<Buffer> {

@@ -15,7 +15,13 @@ export interface MinioCaller {
 /** A boolean if it is the same for every request. Undefined if no condition here means the same. */
 type Translated = ConditionText | boolean | undefined;
 
-const CALLER_KEY = /^(aws:(username|userid|principaltype|groups)|(jwt|ldap):\w+)$/;
+const JWT_CLAIMS = [
+  'sub iss aud jti upn name groups given_name family_name middle_name nickname preferred_username profile',
+  'picture website email gender birthdate phone_number address scope client_id',
+].flatMap((line) => line.split(' '));
+const CALLER_KEY = new RegExp(
+  `^(aws:(username|userid|principaltype|groups)|ldap:(user|username|groups)|jwt:(${JWT_CLAIMS.join('|')}))$`,
+);
 const VARIABLE = /\$\{([^{}]*)\}/g;
 const STRING_OPERATOR = /^(ForAllValues:|ForAnyValue:)?String(Not)?(Equals|EqualsIgnoreCase|Like)$/;
 

@@ -6,6 +6,7 @@ import {
   anyFields,
   fields,
   is,
+  isObject,
   list,
   mapOf,
   oneOf,
@@ -18,6 +19,8 @@ import { ARCHIVE_BYTES_MAX, ArchiveTooLarge, fileCounter } from './archive-limit
 import { isPlainName, membersOf, quoted } from './archived-json.ts';
 import { ArchiveProblem, openZip } from './zip-archive.ts';
 
+/** The first release that exports all that decides the rights of a service account. */
+export const FIRST_COMPLETE_RELEASE = 'RELEASE.2024-09-22T00-33-43Z';
 const FOLDER = 'iam-assets/';
 /** MinIO's own minimum. */
 const SECRET_BYTES_MIN = 8;
@@ -51,19 +54,15 @@ const STATEMENT_FIELDS = {
   NotResource: many(text),
   Condition: orNull(mapOf(mapOf(many(scalar)))),
 };
-// An unknown field may restrict the statement, so it cannot be ignored.
-const statement = that(
-  fields({ Effect: oneOf('Allow', 'Deny') }, STATEMENT_FIELDS),
-  (value) =>
-    Object.keys(value).every((field) => field === 'Effect' || Object.hasOwn(STATEMENT_FIELDS, field)) &&
-    allOf(value.Action).length + allOf(value.NotAction).length > 0,
-);
+export const STATEMENT_FIELD_NAMES = ['Effect', ...Object.keys(STATEMENT_FIELDS)];
+// An unknown field may restrict the statement. It passes here, and `resolveStatement` decides about it.
+const statement = fields({ Effect: oneOf('Allow', 'Deny') }, STATEMENT_FIELDS);
 const policy = fields({ Statement: many(statement) }, { Version: text, ID: text });
 const user = fields({ secretKey, status: oneOf('enabled', 'disabled') }, {});
 const group = fields({ status: oneOf('enabled', 'disabled'), members: orNull(list(name)) }, {});
 /** The names of policies, separated by commas. */
 const mapping = fields({ policy: that(text, (names) => names.split(',').every(isPlainName)) }, {});
-const serviceAccount = that(
+const completeAccount = that(
   fields(
     {
       parent: name,
@@ -79,6 +78,17 @@ const serviceAccount = that(
     claims['parent'] === parent &&
     claims['sa-policy'] === (sessionPolicy === null ? 'inherited-policy' : 'embedded-policy'),
 );
+/** Throws ArchiveTooOld. Without the claims, the key of an OpenID Connect user looks like any other. */
+const serviceAccount: typeof completeAccount = (value) => {
+  if (isObject(value) && value['claims'] === null) throw new ArchiveTooOld('claims');
+  return completeAccount(value);
+};
+
+export class ArchiveTooOld extends ArchiveProblem {
+  constructor(missing: string) {
+    super(`this release of MinIO exports service accounts without their ${missing}`);
+  }
+}
 
 export const MINIO_STATEMENT = statement;
 export type MinioStatement = TypeOf<typeof statement>;

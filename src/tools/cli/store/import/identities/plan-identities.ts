@@ -18,7 +18,13 @@ import { quoted } from './archived-json.ts';
 import { DIFFERENCES, type Difference, type ListDifference } from './differences.ts';
 import { inlinePolicyOf } from './inline-policy.ts';
 import type { MinioCaller } from './minio-conditions.ts';
-import { allOf, type MinioExport, type MinioPolicy, type ServiceAccount } from './minio-export.ts';
+import {
+  allOf,
+  ArchiveTooOld,
+  type MinioExport,
+  type MinioPolicy,
+  type ServiceAccount,
+} from './minio-export.ts';
 import { resolveStatement } from './resolve-statements.ts';
 import { TooComplex, type Effort } from './resource-patterns.ts';
 
@@ -76,7 +82,7 @@ interface PolicyFacts {
   readonly isFixed: boolean;
 }
 
-/** `rootUser` is the name of MinIO's root user, which the archive does not tell. Throws ArchiveTooLarge. */
+/** `rootUser` is the name of MinIO's root user, which the archive does not tell. Throws ArchiveProblem. */
 export function planIdentities(found: MinioExport, rootUser: string | undefined): readonly PlannedIdentity[] {
   const planner = new Planner(found, rootUser);
   const counted = [
@@ -274,6 +280,8 @@ function nameOf({ parent, accessKey }: ServiceAccount): string {
 
 /** MinIO writes the year 1 or the start of 1970 for a key that never expires. */
 function expiryOf({ expiration }: ServiceAccount): string | undefined {
+  // Before April 2024, it omitted the field even for a key that expires.
+  if (expiration === undefined) throw new ArchiveTooOld('expiry');
   const timeMs = Date.parse(expiration ?? NEVER);
   return timeMs === 0 || timeMs === Date.parse(NEVER) ? undefined : new Date(timeMs).toISOString();
 }

@@ -1,16 +1,24 @@
 // Applies the statements of a MinIO policy to one caller, so that no variable and no condition about the
-// caller is left.
-//
-// Invariant: a part that cannot be translated narrows an Allow and widens a Deny, and is listed.
+// caller is left. `UnknownParts` decides about each part that cannot be translated.
 
 import type { ConditionText } from '../../../../../auth/policy/condition.ts';
 import { matchesWildcard } from '../../../../../base/core/wildcard.ts';
+import { unknownFields, UnknownParts, type EntryKind } from '../unknown-parts.ts';
 import { quoted } from './archived-json.ts';
 import { DIFFERENCES, type ListDifference } from './differences.ts';
+import { isMinioAction, isOfOtherApi } from './minio-actions.ts';
 import { translateCondition, withCallerValues, type MinioCaller } from './minio-conditions.ts';
-import { allOf, type MinioStatement } from './minio-export.ts';
+import { allOf, STATEMENT_FIELD_NAMES, type MinioStatement } from './minio-export.ts';
 
 export const S3_PREFIX = 'arn:aws:s3:::';
+/** Since April 2025, MinIO accepts the resource `*`, and returns it as `**`. */
+const EVERY_RESOURCE = /^\*+$/;
+
+const ACTIONS: EntryKind = {
+  noun: 'action',
+  translate: (pattern) => (isOfOtherApi(pattern) || isMinioAction(pattern) ? pattern : undefined),
+  widen: () => ['*'],
+};
 
 export interface ResolvedStatement {
   readonly isDeny: boolean;
@@ -35,22 +43,37 @@ export function resolveStatement(
   { caller, title, list }: Resolution,
 ): readonly ResolvedStatement[] {
   const isDeny = statement.Effect === 'Deny';
-  const [actions, notActions] = [allOf(statement.Action), allOf(statement.NotAction)];
-  if (actions.length > 0 && !actions.some((action) => /^(s3:|[^:]*$|[^:]*[*?])/.test(action))) return [];
-  const translated = conditionsOf(statement).map((written) => ({
-    key: written.key,
-    result: translateCondition(written, caller, isDeny),
+  const written = { included: allOf(statement.Action), excluded: allOf(statement.NotAction) };
+  if (written.included.length > 0 && written.included.every(isOfOtherApi)) return [];
+  const translated = conditionsOf(statement).map((condition) => ({
+    key: condition.key,
+    result: translateCondition(condition, caller, isDeny),
   }));
   if (translated.some(({ result }) => result === false)) return [];
-  const listInexact = (part: string): void =>
-    list(isDeny ? DIFFERENCES.widenedDeny(title, part) : DIFFERENCES.droppedAllow(title, part));
-  const unsupported = translated.filter(({ result }) => result === undefined);
-  for (const { key } of unsupported) listInexact(`its condition on ${quoted(key)}`);
-  if (!isDeny && unsupported.length > 0) return [];
+  const unknown = new UnknownParts(isDeny, title, list);
+  const limits = [
+    ...unknownFields(statement, STATEMENT_FIELD_NAMES),
+    ...translated.flatMap(({ key, result }) =>
+      result === undefined ? `its condition on ${quoted(key)}` : [],
+    ),
+  ];
+  if (!unknown.remainsWithout(limits)) return [];
+  const actions = unknown.entries(written, ACTIONS);
+  const resources = unknown.entries(
+    { included: allOf(statement.Resource), excluded: allOf(statement.NotResource) },
+    resourcesOf(caller),
+  );
+  if (actions.included.length === 0 || resources.included.length === 0) return [];
   const conditions = translated.flatMap(({ result }) => (typeof result === 'object' ? [result] : []));
-  const patterns = patternsOf(statement, caller, listInexact);
   if (conditions.some(({ key }) => key === 'aws:SourceIp')) list(DIFFERENCES.sourceIp);
-  const resolved = { isDeny, actions, notActions, ...patterns, conditions };
+  const resolved = {
+    isDeny,
+    actions: actions.included,
+    notActions: actions.excluded,
+    resources: resources.included.toSorted(),
+    notResources: resources.excluded.toSorted(),
+    conditions,
+  };
   if (hasQuestionMarkInKey(resolved)) list(DIFFERENCES.questionMark);
   return [resolved];
 }
@@ -70,7 +93,7 @@ export function namesMinioAction(
 ): boolean {
   const matches = (pattern: string): boolean =>
     matchesWildcard(pattern, `s3:${name}`) || (pattern === 's3:GetObjectVersion' && name === 'GetObject');
-  return (actions.length === 0 || actions.some(matches)) && !notActions.some(matches);
+  return actions.some(matches) && !notActions.some(matches);
 }
 
 function conditionsOf({ Condition }: MinioStatement): readonly ConditionText[] {
@@ -83,25 +106,24 @@ function conditionsOf({ Condition }: MinioStatement): readonly ConditionText[] {
   );
 }
 
-function patternsOf(
-  { Effect, Resource, NotResource }: MinioStatement,
-  caller: MinioCaller,
-  listInexact: (part: string) => void,
-): Pick<ResolvedStatement, 'resources' | 'notResources'> {
-  const resolve = (written: readonly string[], mayWiden: boolean): readonly string[] =>
-    written
-      .filter((arn) => arn === '*' || arn.startsWith(S3_PREFIX))
-      .map((arn) => arn.replace(S3_PREFIX, ''))
-      .flatMap((pattern) => {
-        const exact = withCallerValues(pattern, caller);
-        if (exact !== undefined) return exact;
-        listInexact('a variable in its resources');
-        return mayWiden ? (withCallerValues(pattern, caller, '*') ?? []) : [];
-      })
-      .sort();
-  const [included, excluded] = [allOf(Resource), allOf(NotResource)];
-  const isDeny = Effect === 'Deny';
-  // MinIO refuses to store a statement about S3 that has neither list.
-  const isOfAll = included.length === 0 && (isDeny || excluded.length > 0);
-  return { resources: isOfAll ? ['*'] : resolve(included, isDeny), notResources: resolve(excluded, !isDeny) };
+function resourcesOf(caller: MinioCaller): EntryKind {
+  return {
+    noun: 'resource',
+    translate: (arn) => {
+      const pattern = patternOf(arn);
+      return pattern === undefined ? undefined : withCallerValues(pattern, caller);
+    },
+    widen: (arn) => {
+      const pattern = withCallerValues(patternOf(arn) ?? '*', caller, '*') ?? '*';
+      // MinIO also applies a name without wildcards to the bucket or the folder of that name.
+      return /[*/]$/.test(pattern) ? [pattern] : [pattern, `${pattern}/`];
+    },
+  };
+}
+
+/** Undefined for a resource of an unknown form. */
+function patternOf(arn: string): string | undefined {
+  if (EVERY_RESOURCE.test(arn)) return '*';
+  const pattern = arn.startsWith(S3_PREFIX) ? arn.slice(S3_PREFIX.length) : '';
+  return /^[^/]/.test(pattern) ? pattern.replace(EVERY_RESOURCE, '*') : undefined;
 }
