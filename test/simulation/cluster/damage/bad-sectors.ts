@@ -2,7 +2,6 @@
 // through LMDB's memory map ends the process with SIGBUS.
 
 import { VIEW_FILE } from '../../../../src/metadata/view/view-file.ts';
-import { PAGE_BYTES } from '../../content.ts';
 import type { Context } from '../context.ts';
 import { META_PAGES, Snapshot } from '../os/files/lmdb-file.ts';
 import { storesOf } from './steps.ts';
