@@ -29,6 +29,7 @@ import {
 import { isRootArn, type Identity, type IdentitySource, type ResolvedIdentity } from './identity.ts';
 import { parseIdentityPolicy, type Policy } from './policy/document.ts';
 import { withoutExplicitDenies } from './policy/inline-sum.ts';
+import { parseKeyPolicy } from './policy/key-scope.ts';
 import { accountCaller } from './policy/principal.ts';
 import type { SecretCipher } from './secret-cipher.ts';
 import { isFutureStamp } from '../base/core/time-stamps.ts';
@@ -148,8 +149,8 @@ export class AccessKeys implements CredentialSource, IdentitySource {
     };
     const user = { caller, userName, userId, userRecordId: id, ...expiry, ...ofIam };
     if (policy === undefined) return user;
-    if (record.iam === undefined || importedKeyOf(record) === undefined)
-      return { ...user, policies: this.#policies(id, policy) };
+    if (record.iam === undefined) return { ...user, policies: this.#policies(id, policy, parseKeyPolicy) };
+    if (importedKeyOf(record) === undefined) return { ...user, policies: this.#policies(id, policy) };
     return withMinioRules(user, this.#policies(id, withoutExplicitDenies(policy, record.iam.policies)));
   }
 
@@ -182,9 +183,9 @@ export class AccessKeys implements CredentialSource, IdentitySource {
     return { accessKeyId: id, secretAccessKey, accountId: account, principalArn, displayName: account };
   }
 
-  #policies(id: string, text: string): readonly Policy[] {
+  #policies(id: string, text: string, parse = parseIdentityPolicy): readonly Policy[] {
     try {
-      return [parseIdentityPolicy(text)];
+      return [parse(text)];
     } catch (error) {
       this.#options.logger.error('the policy of an access key cannot be read: all its requests are denied', {
         id,

@@ -4,7 +4,7 @@
 import { Pattern } from './policy/pattern.ts';
 import type { Policy } from './policy/document.ts';
 import type { Statement, TextMatcher } from './policy/statement.ts';
-import { matchesUnits, patternUnits, type PatternUnits } from '../base/core/wildcard.ts';
+import { ANY_RUN, matchesUnits, patternUnits, type PatternUnits } from '../base/core/wildcard.ts';
 
 /** One entry of `[[auth]] policy`. */
 export interface ConfiguredGrant {
@@ -33,6 +33,8 @@ class BucketMatcher implements TextMatcher {
   matches(resource: string): boolean {
     if (resource === '*') return true;
     const bucket = RESOURCE.exec(resource)?.[1];
+    // The name `*` asks for all buckets, so a single `?` must not match it.
+    if (bucket === '*' && !this.#pattern.includes(ANY_RUN)) return false;
     return bucket !== undefined && matchesUnits(this.#pattern, bucket);
   }
 

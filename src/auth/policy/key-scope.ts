@@ -1,8 +1,16 @@
 // The scope of an access key: which buckets it may use, and what it may do there. This file turns a
 // scope into a policy and back. Only the policy is stored.
+//
+// Invariant: a bucket pattern matches bucket names only. The policy language cannot express that, and an
+// added Deny would also take away objects of the named buckets. `parseKeyPolicy` therefore recognizes the
+// text of a scope and narrows its resources. The stored text stays the one that earlier releases read.
 
 import { invalidRequest } from '../../contracts/s3-errors.ts';
 import { isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
+import { anyFields, isObject, parsed } from '../../contracts/stored-fields.ts';
+import { parseIdentityPolicy, type Policy } from './document.ts';
+import { Pattern } from './pattern.ts';
+import { hasRequestVariable, S3_ARN, ScopeMatcher } from './scope-matcher.ts';
 
 /** Named as in the admin operations. */
 export interface KeyScope {
@@ -18,7 +26,7 @@ const READ_ACTIONS = ['s3:Get*', 's3:List*'];
 const REPLICA_ACTIONS = ['s3:ReplicateObject', 's3:ReplicateDelete'];
 const KMS_ACTIONS = ['kms:Decrypt', 'kms:Encrypt', 'kms:GenerateDataKey', 'kms:ReEncrypt*'];
 export const LIST_BUCKETS = { Effect: 'Allow', Action: 's3:ListAllMyBuckets', Resource: '*' };
-const OBJECTS_OF_BUCKET = /"arn:aws:s3:::([^"]+)\/\*"/g;
+const WILDCARD_OR_VARIABLE = /[*?$]/;
 
 /**
  * The policy of a key after a change of its scope; what `change` omits is kept. `before` is empty for a key
@@ -26,6 +34,7 @@ const OBJECTS_OF_BUCKET = /"arn:aws:s3:::([^"]+)\/\*"/g;
  */
 export function policyWithScope(before: string, change: Partial<KeyScope>): string {
   refuseSnapshotNames(change.buckets ?? []);
+  refuseRequestVariables(change.buckets ?? []);
   const kept = before === '' ? UNLIMITED : scopeOf(before);
   const buckets = change.buckets ?? kept?.buckets;
   const readOnly = change.read_only ?? kept?.read_only;
@@ -48,16 +57,56 @@ function refuseSnapshotNames(buckets: readonly string[]): void {
   );
 }
 
+function refuseRequestVariables(buckets: readonly string[]): void {
+  const bucket = buckets.find(hasRequestVariable);
+  if (bucket === undefined) return;
+  throw invalidRequest(
+    `${bucket} names no bucket, because its variable does not describe the caller. Give a bucket name or a pattern such as logs-*, or write a policy.`,
+  );
+}
+
 function replicationAfter(kept: KeyScope | undefined, change: Partial<KeyScope>, readOnly: boolean): boolean {
   if (readOnly && change.replication === true)
     throw invalidRequest('A read-only key cannot write replicas. Make it read-write.');
   return !readOnly && (change.replication ?? kept?.replication ?? false);
 }
 
+/** Parses the policy that an operator gave a key or a role. A custom policy has AWS's meaning. */
+export function parseKeyPolicy(text: string): Policy {
+  const policy = parseIdentityPolicy(text);
+  const buckets = scopeOf(text)?.buckets ?? [];
+  if (!buckets.some((bucket) => WILDCARD_OR_VARIABLE.test(bucket))) return policy;
+  const entries = buckets.flatMap((bucket) =>
+    [bucket, `${bucket}/*`].map((resource) =>
+      WILDCARD_OR_VARIABLE.test(bucket)
+        ? new ScopeMatcher(resource)
+        : new Pattern(S3_ARN + resource, { wildcards: true, variables: false }),
+    ),
+  );
+  const written = statementsIn(text);
+  const statements = policy.statements.map((statement, index) =>
+    resourcesOf(written[index]).length === 0
+      ? statement
+      : { ...statement, resources: { inverted: false, entries } },
+  );
+  return { ...policy, statements };
+}
+
+function statementsIn(policy: string): readonly unknown[] {
+  return [parsed(anyFields, policy)?.['Statement']].flat();
+}
+
+/** Empty for the statements of a scope that concern no bucket. */
+function resourcesOf(statement: unknown): readonly unknown[] {
+  const resources = isObject(statement) ? statement['Resource'] : undefined;
+  return Array.isArray(resources) ? resources : [];
+}
+
 /** The scope that a policy was built from; undefined for a custom policy. */
 export function scopeOf(policy: string): KeyScope | undefined {
-  const [firstStatement = ''] = policy.split('}', 1);
-  const buckets = [...firstStatement.matchAll(OBJECTS_OF_BUCKET)].flatMap(([, name]) => name ?? []);
+  const buckets = resourcesOf(statementsIn(policy)[0])
+    .flatMap((arn, index) => (index % 2 === 0 && typeof arn === 'string' ? arn.slice(S3_ARN.length) : []))
+    .filter((bucket) => bucket !== '');
   return [
     { buckets, read_only: true, replication: false },
     { buckets, read_only: false, replication: false },
@@ -80,7 +129,7 @@ function earlierPolicyOf(scope: KeyScope): string {
 }
 
 function bucketStatement({ buckets, read_only: readOnly }: KeyScope): object {
-  const resources = buckets.flatMap((bucket) => [`arn:aws:s3:::${bucket}`, `arn:aws:s3:::${bucket}/*`]);
+  const resources = buckets.flatMap((bucket) => [S3_ARN + bucket, `${S3_ARN}${bucket}/*`]);
   return {
     Effect: 'Allow',
     Action: readOnly ? READ_ACTIONS : 's3:*',

@@ -15,6 +15,7 @@ import { assumedRoleArn, assumedRoleId, type AssumedRole } from '../../contracts
 import type { Logger } from '../../base/platform/log.ts';
 import type { Identity } from '../identity.ts';
 import { parseIdentityPolicy, type Boundary, type Policy } from '../policy/document.ts';
+import { parseKeyPolicy } from '../policy/key-scope.ts';
 import { namesAction, type PolicyRequest } from '../policy/statement.ts';
 
 /** The view holds one record for each role until it changes. */
@@ -59,7 +60,8 @@ export function roleKeyExpiryMs(
 export function roleIdentity(record: RoleRecord, assumedRole: AssumedRole, logger: Logger): Identity {
   const { account } = record;
   const arn = roleArn(record);
-  const policy = rolePolicies.get(record) ?? boundaryOf('identity', record.policy, arn, logger);
+  const parse = record.iam === undefined ? parseKeyPolicy : parseIdentityPolicy;
+  const policy = rolePolicies.get(record) ?? boundaryOf('identity', () => parse(record.policy), arn, logger);
   rolePolicies.set(record, policy);
   const identity = {
     caller: {
@@ -91,14 +93,20 @@ export function withSessionPolicy(identity: Identity, text: string | undefined, 
   const own = (policies?.length === 0 ? [NOTHING] : (policies ?? [])).map((policy): Policy =>
     policy.boundary === undefined ? { ...policy, boundary: 'identity' } : policy,
   );
-  return { ...identity, policies: [...own, boundaryOf('session', text, caller.arns[0], logger)] };
+  const ofSession = boundaryOf('session', () => parseIdentityPolicy(text), caller.arns[0], logger);
+  return { ...identity, policies: [...own, ofSession] };
 }
 
 const NOTHING: Policy = { statements: [], needsStoredObject: false };
 
-function boundaryOf(boundary: Boundary, text: string, principal: string | undefined, logger: Logger): Policy {
+function boundaryOf(
+  boundary: Boundary,
+  parse: () => Policy,
+  principal: string | undefined,
+  logger: Logger,
+): Policy {
   try {
-    return { ...parseIdentityPolicy(text), boundary };
+    return { ...parse(), boundary };
   } catch (error) {
     const fields = { principal, policy: boundary, error };
     logger.error('a policy of a session cannot be read: all its requests are denied', fields);

@@ -3,7 +3,7 @@
 import { JSON_OPTION, OPERATOR, OWNER_OPTION } from '../shared-options.ts';
 
 const LIMITS = {
-  '--bucket NAME...': "restrict the key to this bucket; '*' means all",
+  '--bucket NAME...': "restrict the key to this bucket or pattern; '*' means all",
   '--read-only': 'allow only reads',
   '--read-write': 'the default; with key limit, lets a read-only key write',
   '--replication': 'the key may write replicas for another site',

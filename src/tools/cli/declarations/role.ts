@@ -3,7 +3,7 @@
 import { JSON_OPTION, OPERATOR } from '../shared-options.ts';
 
 const SETTINGS = {
-  '--bucket NAME...': "its sessions may use this bucket; '*' means all",
+  '--bucket NAME...': "its sessions may use this bucket or pattern; '*' means all",
   '--read-only': 'its sessions may only read',
   '--read-write': 'the default with --bucket; with role set, lets a read-only role write',
   '--policy FILE': 'an IAM policy, instead of the three flags above',
