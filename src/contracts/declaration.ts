@@ -1,6 +1,7 @@
 // Defines `operation()`, which declares an operation once, in operations/. NATS subjects, schemas, types,
 // validators, HTTP routes and permissions all derive from that declaration.
 
+import { singleAction, type Actions } from './admin-actions.ts';
 import type { S3ErrorCode } from './s3-errors.ts';
 import { object, type Fitting, type Members, type Shape } from './shape.ts';
 
@@ -102,6 +103,8 @@ interface Fields extends OwnTraits {
   readonly replyHeaders?: readonly string[];
   /** Its errors in addition to `COMMON_ERRORS` of scripts/contracts/publish.ts. */
   readonly errors: readonly S3ErrorCode[];
+  /** For an admin operation that does not always make the same change. Default: one action, of its kind. */
+  readonly actions?: Actions;
   readonly request: Members;
   readonly reply: Members;
 }
@@ -129,6 +132,8 @@ export interface DescribedOperation<Name extends string = string, Request = unkn
   readonly returnsBody: boolean;
   readonly replyHeaders: readonly string[];
   readonly errors: readonly S3ErrorCode[];
+  /** Only admin operations have them. */
+  readonly actions?: Actions;
   readonly request: Shape<Request>;
   readonly reply: Shape<Reply>;
   /** The names of the request and reply schemas in schemas/. */
@@ -175,6 +180,7 @@ export function operation<const Name extends string, const D extends Declaration
     returnsBody: declaration.returnsBody ?? false,
     replyHeaders: declaration.replyHeaders ?? [],
     errors,
+    ...(subject.startsWith('s3.admin.') && { actions: actionsOf(name, declaration) }),
     request: object(declaration.request),
     reply: object(declaration.reply),
     requestSchema: `${kebabCase(name)}.request.v1`,
@@ -182,6 +188,13 @@ export function operation<const Name extends string, const D extends Declaration
   };
   // The cast is safe because the types are derived from the same declaration.
   return description as DeclaredOperation<Name, D>;
+}
+
+/** The only action of `AdminRevokeKey` is `revoke-key`. */
+function actionsOf(name: string, { actions, kind }: Declaration): Actions {
+  return (
+    actions ?? singleAction(kebabCase(name.replace(/^Admin/, '')), KINDS[kind].readOnly ? 'read' : 'change')
+  );
 }
 
 function nodeSubjectOf(subject: string): string {

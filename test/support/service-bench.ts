@@ -191,6 +191,7 @@ const WITHOUT_NODE = {
 const OMITTED_STAGES = new Set([
   'access log',
   'idempotency',
+  'change log',
   'log delivery',
   'capacity',
   'key use',

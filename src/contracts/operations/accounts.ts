@@ -170,6 +170,13 @@ export const adminImportUser = operation('AdminImportUser', {
     'NoSuchEntity',
     'ServiceUnavailable',
   ],
+  actions: {
+    effects: { 'dry-run': 'read', import: 'change', deactivate: 'change' },
+    select: ({ dry_run: isDryRun, user }) => {
+      if (isDryRun === true) return 'dry-run';
+      return user === undefined ? 'deactivate' : 'import';
+    },
+  },
   request: {
     account,
     access_key_id: text([3, 128], 'The id of the key.', IMPORTED_KEY_ID),

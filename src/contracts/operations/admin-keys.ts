@@ -5,6 +5,7 @@ import {
   BUCKET_POLICY_BYTES_MAX,
   KEY_BUCKETS_MAX,
 } from '../../base/core/limits.ts';
+import { namedActions } from '../admin-actions.ts';
 import { operation } from '../declaration.ts';
 import { counter, flag, integer, list, object, oneOf, text } from '../shape.ts';
 
@@ -80,6 +81,14 @@ export const adminKms = operation('AdminKms', {
   about: 'Lists or changes the KMS keys that encrypt objects (SSE-KMS).',
   subject: 's3.admin.kms',
   errors: ['InsufficientStorage', 'InvalidRequest', 'NotImplemented', 'ServiceUnavailable'],
+  actions: namedActions({
+    create: 'change',
+    rotate: 'change',
+    disable: 'change',
+    enable: 'change',
+    delete: 'change',
+    restore: 'change',
+  }),
   request: {
     action: oneOf(
       ['create', 'rotate', 'disable', 'enable', 'delete', 'restore'],

@@ -1,5 +1,6 @@
 // Declares the admin operations for status, health, traffic and membership.
 
+import { namedActions } from '../admin-actions.ts';
 import { operation } from '../declaration.ts';
 import { SHARDS_MAX, TRAFFIC_SAMPLES_MAX } from '../../base/core/limits.ts';
 import { capacityFields, classHealths, classStatuses } from '../class-status.ts';
@@ -312,6 +313,13 @@ export const adminMembership = operation('AdminMembership', {
   subject: 's3.admin.membership',
   everyNode: true,
   errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
+  actions: namedActions({
+    add: 'change',
+    set: 'change',
+    drain: 'change',
+    remove: 'change',
+    accept: 'change',
+  }),
   request: {
     action: oneOf(
       ['add', 'set', 'drain', 'remove', 'accept'],

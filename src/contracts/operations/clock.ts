@@ -1,5 +1,6 @@
 // Declares the admin operation that reports and confirms the trusted time of a node.
 
+import { changeIfPresent } from '../admin-actions.ts';
 import { operation } from '../declaration.ts';
 import { counter, flag, integer } from '../shape.ts';
 
@@ -10,6 +11,7 @@ export const adminClock = operation('AdminClock', {
   subject: 's3.admin.clock',
   everyNode: true,
   errors: ['InvalidRequest', 'ServiceUnavailable'],
+  actions: changeIfPresent('confirm_ms', 'confirm'),
   request: {
     confirm_ms: counter(
       'The true time, in milliseconds since 1970. The node trusts its clock if that is within five minutes of it, and refuses otherwise. Absent: only report.',

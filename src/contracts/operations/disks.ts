@@ -1,6 +1,7 @@
 // Declares the admin operation that lists and changes the disks of one node.
 
 import { DISK_KINDS } from '../../base/core/disk-kind.ts';
+import { namedActions } from '../admin-actions.ts';
 import { operation } from '../declaration.ts';
 import { diskStatus } from '../disk-status.ts';
 import { counter, flag, integer, list, object, oneOf, text } from '../shape.ts';
@@ -11,6 +12,13 @@ export const adminDisks = operation('AdminDisks', {
     'Lists the disks of a node, adds, drains, removes or replaces one, or sets its kind. Send it to the subject of that node.',
   subject: 's3.admin.disks',
   errors: ['InvalidRequest', 'NoSuchDisk', 'ServiceUnavailable'],
+  actions: namedActions({
+    add: 'change',
+    drain: 'change',
+    remove: 'change',
+    replace: 'change',
+    set: 'change',
+  }),
   request: {
     node: integer([1, 65_535], 'With `action`: the node that is meant. Any other node refuses.').optional(),
     action: oneOf(

@@ -1,6 +1,7 @@
 // Declares the admin operation that reports and changes the erasure code.
 
 import { SHARDS_MAX } from '../../base/core/limits.ts';
+import { namedActions } from '../admin-actions.ts';
 import { operation } from '../declaration.ts';
 import { reencodingStatus } from '../reencoding-status.ts';
 import { counter, flag, integer, list, number, object, oneOf, text } from '../shape.ts';
@@ -13,6 +14,7 @@ export const adminErasure = operation('AdminErasure', {
     'Reports the erasure codes in use, changes the code, and controls the re-encoding of stored objects. Any node answers.',
   subject: 's3.admin.erasure',
   errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
+  actions: namedActions({ set: 'change', pause: 'change', resume: 'change', limit: 'change' }),
   request: {
     action: oneOf(
       ['set', 'pause', 'resume', 'limit'],

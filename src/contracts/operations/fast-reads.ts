@@ -1,5 +1,6 @@
 // Declares the admin operations that manage the fast-read options of a bucket and of the cluster.
 
+import { changeIfPresent } from '../admin-actions.ts';
 import { operation } from '../declaration.ts';
 import { FAST_READ_LIMITS } from '../fast-read-limits.ts';
 import { flag, integer, list, object, oneOf, text } from '../shape.ts';
@@ -19,6 +20,7 @@ export const adminFastReads = operation('AdminFastReads', {
     'Shows, replaces or removes the fast-read options of a bucket. Setting them needs an answer from every node, to verify that its release supports them.',
   subject: 's3.admin.fastreads',
   errors: ['InsufficientStorage', 'InvalidRequest', 'NoSuchBucket', 'OperationAborted', 'ServiceUnavailable'],
+  actions: changeIfPresent('rules', 'set'),
   request: {
     bucket,
     rules: list(
@@ -51,6 +53,7 @@ export const adminClusterLeases = operation('AdminClusterLeases', {
     'Shows, turns on or turns off read leases for all keys of all buckets, including future ones. Turning them on needs a finalized upgrade.',
   subject: 's3.admin.clusterleases',
   errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
+  actions: changeIfPresent('enabled', 'set'),
   request: {
     enabled: flag('Whether reads use leases. Absent: only show.').optional(),
     lease_ms: integer(

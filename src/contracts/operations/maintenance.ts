@@ -82,6 +82,19 @@ export const adminMaintenance = operation('AdminMaintenance', {
   subject: 's3.admin.maintenance',
   everyNode: true,
   errors: ['ServiceUnavailable'],
+  actions: {
+    effects: {
+      report: 'read',
+      repair: 'change',
+      scrub: 'change',
+      orphans: 'change',
+      lifecycle: 'change',
+      copies: 'change',
+      'accept-orphans': 'change',
+    },
+    select: ({ start = 'report', accept }) =>
+      start === 'orphans' && accept === true ? 'accept-orphans' : start,
+  },
   request: {
     start: oneOf(
       ['repair', 'scrub', 'orphans', 'lifecycle', 'copies'],

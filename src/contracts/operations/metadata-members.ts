@@ -1,5 +1,6 @@
 // Declares the admin operation that lists and changes the metadata members.
 
+import { namedActions } from '../admin-actions.ts';
 import { operation } from '../declaration.ts';
 import { flag, integer, list, object, oneOf, text } from '../shape.ts';
 
@@ -12,6 +13,7 @@ export const adminMetadata = operation('AdminMetadata', {
     'Lists or changes the metadata members, which are the nodes that run a NATS server. A change continues in the background.',
   subject: 's3.admin.metadata',
   errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
+  actions: namedActions({ add: 'change', move: 'change', remove: 'change' }),
   request: {
     action: oneOf(
       ['add', 'move', 'remove'],

@@ -1,5 +1,6 @@
 // Declares the admin operations on the process of a node: its restart, and what it gives to a support bundle.
 
+import { changeIfPresent } from '../admin-actions.ts';
 import { operation } from '../declaration.ts';
 import { DIAGNOSTICS_CHARACTERS_MAX, RESTART_PROBLEM_CHARACTERS_MAX } from '../../base/core/limits.ts';
 import { flag, integer, oneOf, text } from '../shape.ts';
@@ -13,6 +14,7 @@ export const adminRestart = operation('AdminRestart', {
   subject: 's3.admin.restart',
   everyNode: true,
   errors: ['InvalidRequest', 'ServiceUnavailable'],
+  actions: changeIfPresent('start_id', 'restart'),
   request: {
     start_id: text(
       64,

@@ -1,5 +1,6 @@
 // Declares the operations by which operators manage OpenID Connect providers.
 
+import { singleAction } from '../admin-actions.ts';
 import { operation } from '../declaration.ts';
 import { ROLE_NAME } from '../roles.ts';
 import { flag, list, object, oneOf, text } from '../shape.ts';
@@ -121,6 +122,7 @@ export const adminTestOidcProvider = operation('AdminTestOidcProvider', {
   about: 'Contacts an OpenID Connect provider from the node that answers, and reports what it observed.',
   subject: 's3.admin.testoidcprovider',
   errors: ['InvalidRequest', 'ServiceUnavailable'],
+  actions: singleAction('test', 'read'),
   request: { account, issuer },
   reply: {
     ok: flag('Whether every check passed.'),

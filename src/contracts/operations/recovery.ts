@@ -1,5 +1,6 @@
 // Declares the admin operation with which an operator reviews and accepts a provisional recovery.
 
+import { namedActions } from '../admin-actions.ts';
 import { operation } from '../declaration.ts';
 import { counter, flag, list, object, oneOf, text } from '../shape.ts';
 
@@ -15,6 +16,15 @@ export const adminRecovery = operation('AdminRecovery', {
     'Reports what needs a decision after a recovery that may have lost changes, and carries those decisions out. Any node answers.',
   subject: 's3.admin.recovery',
   errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
+  actions: namedActions({
+    deletions: 'read',
+    node: 'read',
+    uploads: 'read',
+    complete: 'change',
+    abort: 'change',
+    resume: 'change',
+    accept: 'change',
+  }),
   request: {
     action: oneOf(
       ['deletions', 'node', 'uploads', 'complete', 'abort', 'resume', 'accept'],

@@ -48,6 +48,10 @@ export const adminReplication = operation('AdminReplication', {
   subject: 's3.admin.replication',
   everyNode: true,
   errors: ['InvalidRequest', 'ServiceUnavailable'],
+  actions: {
+    effects: { report: 'read', pause: 'change', resume: 'change', verify: 'change', refill: 'change' },
+    select: ({ action = 'report', refill }) => (refill === undefined ? action : 'refill'),
+  },
   request: {
     action: oneOf(
       ['pause', 'resume', 'verify'],

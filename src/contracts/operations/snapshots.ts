@@ -4,8 +4,10 @@
 // `s3:Delete*` grants them. Those that only read start with `s3:List`, which read-only keys have.
 
 import { LIST_KEYS_MAX } from '../../base/core/limits.ts';
+import type { Actions } from '../admin-actions.ts';
 import { operation } from '../declaration.ts';
 import { flag, INT32_MAX, integer, list, object, oneOf, text } from '../shape.ts';
+import { isObject } from '../stored-fields.ts';
 import {
   INTERVAL_SECONDS_MIN,
   LOCK_DAYS_MAX,
@@ -271,12 +273,27 @@ function membersOf<Side extends 'request' | 'reply'>(side: Side): MembersOf<Side
   return Object.fromEntries(FOR_OPERATORS.map((one) => [one.name, one[side].optional()])) as MembersOf<Side>;
 }
 
+/** Each operation is an action. A request that names several of them is refused, and selects none. */
+const OPERATOR_ACTIONS: Actions = {
+  effects: {
+    ...Object.fromEntries(FOR_OPERATORS.map(({ name, readOnly }) => [name, readOnly ? 'read' : 'change'])),
+    'dry-run': 'read',
+  },
+  select: (request) => {
+    const [named, ...others] = FOR_OPERATORS.filter(({ name }) => request[name] !== undefined);
+    if (others.length > 0) return undefined;
+    const restore = request[restoreSnapshot.name];
+    return isObject(restore) && restore['DryRun'] === true ? 'dry-run' : named?.name;
+  },
+};
+
 export const adminSnapshots = operation('AdminSnapshots', {
   kind: 'change',
   about:
     'Runs one snapshot operation as an operator, to whom no policy applies. The request and the reply have one member with the name of that operation. Without Account, "all" means all buckets of the cluster.',
   subject: 's3.admin.snapshots',
   errors: [...new Set(FOR_OPERATORS.flatMap(({ errors }) => errors))],
+  actions: OPERATOR_ACTIONS,
   request: {
     Account: text(
       [12, 12],

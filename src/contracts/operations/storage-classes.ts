@@ -22,6 +22,10 @@ export const adminStorageClasses = operation('AdminStorageClasses', {
     'Lists, defines, applies and removes storage classes, and sets the default class of a bucket. Any node answers.',
   subject: 's3.admin.storageclasses',
   errors: ['InsufficientStorage', 'InvalidRequest', 'NoSuchBucket', 'OperationAborted', 'ServiceUnavailable'],
+  actions: {
+    effects: { report: 'read', set: 'change', apply: 'change', remove: 'change', default: 'change' },
+    select: ({ action = 'report', name }) => (action === 'default' && name === undefined ? 'report' : action),
+  },
   request: {
     action: oneOf(
       ['set', 'apply', 'remove', 'default'],

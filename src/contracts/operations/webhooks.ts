@@ -1,5 +1,6 @@
 // Declares the operations by which operators manage webhooks, and the one that lists them for a tenant.
 
+import { singleAction } from '../admin-actions.ts';
 import { operation } from '../declaration.ts';
 import { ofBucket } from '../members.ts';
 import { flag, integer, list, object, oneOf, text } from '../shape.ts';
@@ -119,6 +120,7 @@ export const adminTestWebhook = operation('AdminTestWebhook', {
   about: "Posts AWS's `s3:TestEvent` to a webhook once, signed like any event, from the node that answers.",
   subject: 's3.admin.testwebhook',
   errors: ['InvalidRequest', 'ServiceUnavailable'],
+  actions: singleAction('test', 'read'),
   request: { name },
   reply: {
     delivered: flag('Whether the endpoint answered with a 2xx status.'),

@@ -9,10 +9,9 @@ import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
 import { ConsolePages } from '../../s3/gateway/console-pages.ts';
 import type { GatewayOptions } from '../../s3/gateway/gateway.ts';
 import type { S3Client } from '../../s3/gateway/s3-client.ts';
-import type { Logger } from '../../base/platform/log.ts';
 import type { PressureGauge } from '../../base/platform/pressure.ts';
 import { admitAnonymousDocument } from '../../s3/service/access/anonymous-documents.ts';
-import { gatewayOperatorCheck } from '../../s3/service/access/operators.ts';
+import { passesGateway } from '../../s3/service/access/operators.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { principalsWith } from './start-service.ts';
 import { CONSOLE_DIRECTORY, type EndpointPlan } from '../../s3/endpoint/s3-endpoint.ts';
@@ -58,7 +57,7 @@ export function gatewayOptionsOf(plan: GatewayPlan, runtime: Runtime): GatewayOp
     signatureV2: config.s3.signatureV2,
     trustedProxies: config.s3.trustedProxies,
     portProxies: config.s3.http && { port: config.s3.http.port, trusted: config.s3.httpProxies },
-    ...(config.s3.console ? forOperators(plan, runtime, logger) : {}),
+    ...(config.s3.console ? forOperators(plan, runtime) : {}),
     admitAnonymous:
       buckets && ((name, bucket) => admitAnonymousDocument({ accounts, buckets }, name, bucket)),
     onAccess: plan.onAccess,
@@ -87,7 +86,6 @@ function hostNamesOf({
 function forOperators(
   { config, identities, certificate }: GatewayPlan,
   { clock, random }: Runtime,
-  logger: Logger,
 ): Required<Pick<GatewayOptions, 'console' | 'mayOperate'>> {
   const everyAccountPrincipals = principalsWith(config, 'everyAccount');
   const parts = { identities, everyAccountPrincipals, region: config.region, nowMs: () => clock.nowMs() };
@@ -99,6 +97,6 @@ function forOperators(
       ca: certificate?.clusterCa,
       random,
     }),
-    mayOperate: gatewayOperatorCheck(parts, logger),
+    mayOperate: (context, operation) => passesGateway(parts, context, operation),
   };
 }

@@ -33,6 +33,7 @@ import {
 import type { IdempotencyStores } from '../../s3/service/idempotency/idempotent.ts';
 import { withCephDialect } from '../../features/iam/ceph-dialect.ts';
 import type { KeyUses } from '../../features/iam/key-uses.ts';
+import { withChangeLog } from '../../s3/service/access/change-log.ts';
 import { requestPipeline, type Stage } from '../../s3/service/pipeline.ts';
 import { createService } from '../../s3/service/service.ts';
 import { tracedHandler } from '../../net/bus/rpc/traced-handler.ts';
@@ -186,6 +187,7 @@ function pipelineOf(
   const accessLog = features.started(startAccessLog);
   return requestPipeline(parts, {
     recordAccesses: (table) => withAccessLog(table, accessLog),
+    logChanges: (table) => withChangeLog(table, runtime.logger),
     deliverLogsWith: (delivery) => accessLog.deliverWith(delivery),
     idempotency: openIdempotencyStores(plan, runtime),
     capacity: metadata.room,

@@ -5,10 +5,14 @@
 //   1. Only a Signature Version 4 in the headers is accepted, and it covers the body. A presigned URL, a
 //      version 2 signature or a public bucket grants no access here.
 //   2. The host authorizes callers (`mayOperate`). Without that callback, every call is denied.
+//   3. Each requested change is logged before it is sent, without any part of the body.
 
+import type { Logger } from '../../base/platform/log.ts';
+import { selectAction } from '../../contracts/admin-actions.ts';
 import { documentLimitsOf, jsonExcessOf } from '../../contracts/document-limits.ts';
 import { isOperationName, operations, type OperationName } from '../../contracts/operations.ts';
 import { deniedBecause, invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
+import { present } from '../../base/core/assert.ts';
 import { bodyOf } from '../../base/core/body.ts';
 import { nodeId, NODE_ID_MAX, type NodeId } from '../../base/core/ids.ts';
 import { isObject } from '../../contracts/stored-fields.ts';
@@ -22,8 +26,13 @@ const SIGNED_BODY = /^[0-9a-f]{64}$/i;
 /** Whether the signer of a request may call this admin operation. */
 export type OperatorCheck = (context: RequestContext, operation: string) => Promise<boolean>;
 
+interface AdminOptions {
+  readonly mayOperate?: OperatorCheck;
+  readonly logger: Logger;
+}
+
 /** The operation that a path below OPERATORS_PREFIX names. */
-export function adminCall(method: string, url: string, mayOperate: OperatorCheck | undefined): Operation {
+export function adminCall(method: string, url: string, { mayOperate, logger }: AdminOptions): Operation {
   const name = url.slice(OPERATORS_PREFIX.length).split('?', 1)[0] ?? '';
   const isKnown = method === 'POST' && isOperationName(name) && operations[name].subject.startsWith(SUBJECTS);
   return {
@@ -34,7 +43,7 @@ export function adminCall(method: string, url: string, mayOperate: OperatorCheck
       if ((await mayOperate?.(request.context, name)) !== true)
         throw deniedBecause('This access key does not operate the cluster.');
       if (!isKnown) throw new S3Error('MethodNotAllowed', `There is no POST ${OPERATORS_PREFIX}${name}.`);
-      return answer(request, name);
+      return answer(request, name, logger);
     },
   };
 }
@@ -53,14 +62,31 @@ function requireProof({ authentication, isSecure, allowsPlainKeys }: GatewayRequ
   if (!isSecure && !allowsPlainKeys) throw deniedBecause('The admin API is served over HTTPS only.');
 }
 
-async function answer(request: GatewayRequest, name: OperationName): Promise<GatewayReply> {
+async function answer(request: GatewayRequest, name: OperationName, logger: Logger): Promise<GatewayReply> {
   const parameters = jsonParameters(await request.text(name, 'InvalidRequest'), name);
   const node = nodeIn(request.query);
   const { queueGroup, readOnly } = operations[name];
   // A gateway without storage sends the call to all nodes, and each of them would apply the change.
   if (node === undefined && queueGroup === undefined && !readOnly && Object.keys(parameters).length > 0)
     throw invalidRequest('This operation applies to one node: name one with ?node=ID.');
+  logChange(logger, request.context, name, parameters);
   return jsonReply((await request.callAt(node, name, parameters)).result);
+}
+
+function logChange(
+  logger: Logger,
+  context: RequestContext,
+  operation: OperationName,
+  parameters: object,
+): void {
+  const { actions } = operations[operation];
+  const { name: action, effect } = selectAction(
+    present(actions, 'the actions of an admin operation'),
+    parameters,
+  );
+  if (effect === 'read') return;
+  const fields = { operation, principal: context.principalArn, from: context.origin?.sourceIp, action };
+  logger.info('an operator requested an administrative change over HTTP', fields);
 }
 
 export function jsonReply(result: unknown): GatewayReply {

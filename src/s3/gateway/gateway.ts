@@ -364,7 +364,7 @@ export class RequestHandler {
   }
 
   #consoleCall(method: string, { raw, hostBucket }: RequestTarget): Operation | undefined {
-    if (isAdminCall(raw, hostBucket)) return adminCall(method, raw, this.#options.mayOperate);
+    if (isAdminCall(raw, hostBucket)) return adminCall(method, raw, this.#options);
     return isSignInCall(raw, hostBucket)
       ? signInCall(method, raw, this.#options.console !== undefined)
       : undefined;

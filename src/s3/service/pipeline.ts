@@ -27,6 +27,7 @@ export type Stage = readonly [name: string, wrap: Wrapper];
 /** What only the wrappers need. */
 interface PipelineParts {
   readonly recordAccesses: Wrapper;
+  readonly logChanges: Wrapper;
   readonly deliverLogsWith: (delivery: LogDelivery) => void;
   readonly idempotency: IdempotencyStores;
   readonly capacity: RecordCapacity;
@@ -45,6 +46,8 @@ export function requestPipeline(parts: ServiceParts, own: PipelineParts): readon
     ['access log', own.recordAccesses],
     // Before the capacity check, so that a retry gets its stored reply even if the store has become full.
     ['idempotency', (table) => withIdempotency(table, own.idempotency, parts.sessions)],
+    // After idempotency, because a retry that gets a stored reply changes nothing.
+    ['change log', own.logChanges],
     // The objects of bucket logs enter here. They are not logged themselves, and pass everything below.
     ['log delivery', acceptLogs],
     // Refuses new records while the metadata store is full, before the client sends a body.

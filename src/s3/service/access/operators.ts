@@ -14,15 +14,9 @@ import { isNamedByRole } from '../../../auth/sessions/role-identity.ts';
 import type { ServiceParts } from '../handler.ts';
 import { identityOf, isOfEveryAccount } from './access.ts';
 import { callerValuesOf } from './request-values.ts';
-import type { Logger } from '../../../base/platform/log.ts';
-import { operationNames, operations } from '../../../contracts/operations.ts';
 
 /** A policy that covers only some buckets grants no admin operations. */
 const WHOLE_STORE = 'arn:aws:s3:::*';
-/** Of the operations that one node answers for all; the others are asked again and again. */
-const CHANGES: ReadonlySet<string> = new Set(
-  operationNames.filter((name) => operations[name].queueGroup !== undefined && !operations[name].readOnly),
-);
 
 export type OperatorParts = Parameters<typeof identityOf>[0] &
   Pick<ServiceParts, 'everyAccountPrincipals' | 'region' | 'nowMs'>;
@@ -31,7 +25,11 @@ export type OperatorParts = Parameters<typeof identityOf>[0] &
  * The check at a gateway, which may have no view of the roles. A session of the operator's account passes it,
  * and the node decides (session-guard.ts).
  */
-function passesGateway(parts: OperatorParts, context: CallContext, operation: string): Promise<boolean> {
+export function passesGateway(
+  parts: OperatorParts,
+  context: CallContext,
+  operation: string,
+): Promise<boolean> {
   if (context.sessionToken === undefined) return isOperator(parts, context, operation);
   return Promise.resolve(context.accountId === OPERATOR_ACCOUNT && context.origin?.endpoint === undefined);
 }
@@ -79,17 +77,4 @@ function allows(
 
 function isExcluded({ neverOperator, session }: Identity): boolean {
   return neverOperator === true || session?.key !== undefined;
-}
-
-/** Decides for the gateway who may ask over HTTP what operators ask, and logs their changes. */
-export function gatewayOperatorCheck(parts: OperatorParts, logger: Logger) {
-  return async (context: CallContext, operation: string): Promise<boolean> => {
-    const may = await passesGateway(parts, context, operation);
-    if (may && CHANGES.has(operation)) {
-      const { principalArn, origin } = context;
-      const caller = { operation, principal: principalArn, from: origin?.sourceIp };
-      logger.info('an operator requested an administrative change over HTTP', caller);
-    }
-    return may;
-  };
 }

@@ -40,6 +40,7 @@ test('the pipeline has these stages, outermost first', () => {
   expect(requestPipeline(bench.parts, {}).map(([name]) => name)).toEqual([
     'access log',
     'idempotency',
+    'change log',
     'log delivery',
     'capacity',
     'key use',
