@@ -14,6 +14,7 @@ import { openLmdbTables } from '../../../src/storage/segments/index/lmdb-tables.
 import { Machines, type Machine } from '../../support/machines.ts';
 import { followRemedy, recoverAfterPlan, type PrintedRemedy } from '../../support/remedies.ts';
 import { FAST_DISK, temporaryDirectory } from '../../support/segment-stores.ts';
+import { unreadableFile, type UnreadableFile } from '../../support/unreadable-file.ts';
 
 jest.setTimeout(400_000);
 
@@ -23,6 +24,7 @@ const LMDB_PAGE = { bytes: 4096, flagsAt: 18 };
 const objects = new Map<string, Buffer>();
 let machines: Machines, machine: Machine;
 let mounts: string, disk: string, metadataDisk: string;
+let unreadable: UnreadableFile;
 
 async function newDisk(name: string): Promise<string> {
   await mkdir(join(mounts, name));
@@ -43,7 +45,7 @@ async function expectObjects(): Promise<void> {
 }
 
 async function rebuildIndex({ message, run }: PrintedRemedy): Promise<void> {
-  expect(message).toMatch(/Stop the node, run .*, and start it/);
+  expect(message).toMatch(/[Ss]top the node, run .*, and start it/);
   await machine.stop();
   await run('s3d rebuild-index');
   await machine.start();
@@ -55,7 +57,9 @@ beforeAll(async () => {
   // The node detects no kind for a disk in memory.
   mounts = await temporaryDirectory(FAST_DISK);
   [disk, metadataDisk] = [await newDisk('second'), await newDisk('metadata')];
-  machine = machines.add({ environment: { PREDASTORE_METADATA_PATH: metadataDisk } });
+  unreadable = await unreadableFile(mounts);
+  const { NODE_OPTIONS } = unreadable;
+  machine = machines.add({ environment: { PREDASTORE_METADATA_PATH: metadataDisk, NODE_OPTIONS } });
   await machine.init('--no-start');
   await machine.start();
   await machine.json('disk', 'add', disk, '--kind', 'ssd');
@@ -109,6 +113,19 @@ test('an index with a damaged page', async () => {
   await machine.start();
   await expectObjects();
   await followRemedy(machine, 'status', 'its index cannot be read', rebuildIndex);
+});
+
+test('an index with a bad sector, beside a missing sidecar', async () => {
+  await machine.stop();
+  const names = await readdir(disk, { recursive: true });
+  for (const name of names.filter((one) => one.endsWith('.idx'))) await rm(join(disk, name));
+  await unreadable.choose(join(disk, 'index/data.mdb'));
+  await machine.start();
+  await expectObjects();
+  await followRemedy(machine, 'status', 'The node keeps this index and tries it again', rebuildIndex);
+  await unreadable.heal();
+  // Repair restores the shards that the new index lacks.
+  await machine.json(...WAIT);
 });
 
 test('a disk that returns errors', async () => {
