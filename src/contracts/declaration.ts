@@ -20,7 +20,8 @@ interface Traits {
   /** It is refused while the metadata store is full. */
   readonly addsRecords?: true;
   /**
-   * No deletion or protection depends on it, so it is refused while the disks under the metadata are full.
+   * No deletion or protection depends on it, so it is refused while the disks under the metadata are full,
+   * and while other changes are.
    */
   readonly needsDiskRoom?: true;
   /**
@@ -41,6 +42,11 @@ interface OwnTraits {
   readonly returnsSecret?: true | undefined;
   /** With it, a session could give itself access that never expires. */
   readonly grantsAccess?: true | undefined;
+  /**
+   * It can take access away, so it is not refused for lack of space or under load
+   * (s3/service/access/revocation-room.ts, net/admission/revocation-passes.ts).
+   */
+  readonly withdrawsAccess?: true | undefined;
   /**
    * The gateway ignores unknown query parameters, as AWS does. Clients add those of other stores (MinIO's
    * `metadata=true`), and browsers add cache busters.
@@ -158,7 +164,7 @@ export function operation<const Name extends string, const D extends Declaration
   declaration: D,
 ): DeclaredOperation<Name, D> {
   const { subject = `s3.${name.toLowerCase()}`, everyNode, about, support, errors, action } = declaration;
-  const { returnsSecret, grantsAccess, ignoresUnknown, namesRegion } = declaration;
+  const { returnsSecret, grantsAccess, withdrawsAccess, ignoresUnknown, namesRegion } = declaration;
   const description: DescribedOperation<Name> = {
     name,
     about,
@@ -174,6 +180,7 @@ export function operation<const Name extends string, const D extends Declaration
     direct: declaration.direct ?? false,
     returnsSecret,
     grantsAccess,
+    withdrawsAccess,
     ignoresUnknown,
     namesRegion,
     takesBody: declaration.takesBody ?? false,

@@ -143,6 +143,10 @@ export function isOperationName(name: string): name is OperationName {
   return Object.hasOwn(operations, name);
 }
 
+export function withdrawsAccess(name: string): boolean {
+  return isOperationName(name) && operations[name].withdrawsAccess === true;
+}
+
 /** The subject of an operation at one node, such as `s3.node.3.putobject`. */
 export function subjectAtNode(operation: OperationDescription, node: NodeId): string {
   assert(operation.nodeSubject.includes(NODE_ID_TOKEN), `${operation.name} has no subject of a node`);

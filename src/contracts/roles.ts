@@ -7,7 +7,6 @@ import { count, fields, list, mapOf, text, type TypeOf } from './stored-fields.t
 /** Of one cluster. Every node keeps these records in memory. */
 export const ROLES_MAX = 5_000;
 export const PROVIDERS_MAX = 100;
-export const REVOKED_SESSIONS_MAX = 10_000;
 /** With these two, a page of roles fits into one message. */
 export const ROLES_PER_PAGE_MAX = 100;
 export const ROLE_WARNINGS_MAX = 5;
@@ -150,13 +149,13 @@ export interface RevokedSessionTable {
   hasForgotten(hour: number): boolean;
   /** How many revocations the view has. */
   count(): number;
-  /** Returns `full` at REVOKED_SESSIONS_MAX. The revocation is in the view when this resolves. */
-  add(id: string): Promise<'added' | 'present' | 'full'>;
+  /** No limit refuses it. The revocation is in the view when this resolves. */
+  add(id: string): Promise<'added' | 'present'>;
   /**
    * Like `add`, but also writes a revocation that is present. Needs a finalized cluster. A subject
    * has `atMs`, the time of its revocation.
    */
-  addHolder(id: string, atMs?: number): Promise<'added' | 'full'>;
+  addHolder(id: string, atMs?: number): Promise<void>;
 }
 
 export function roleArn({ account, name }: NameInAccount): string {

@@ -384,7 +384,14 @@ const UNJUDGED = {
   throwIfFenced: () => undefined,
 };
 /** A restore writes two small records. */
-const ANY_ROOM = { isFull: false, refuses: () => false, require: () => undefined, refused: () => undefined };
+const ANY_ROOM = {
+  isFull: false,
+  refuses: () => false,
+  require: () => undefined,
+  refused: () => undefined,
+  revoker: undefined,
+  requireForRevocation: () => undefined,
+};
 
 function missingStream(): PredastoreError {
   return new MetadataLoss(

@@ -165,6 +165,7 @@ const UNRESTRICTED = {
   unlimitedListAccounts: new Set(),
   unlimitedListPrincipals: new Set(),
   everyAccountPrincipals: new Set(),
+  configuredPrincipals: new Set(),
   unlimitedPages: { add: () => undefined },
   isFinalized: () => false,
   validateNotifications: 'with-webhooks',
@@ -196,6 +197,7 @@ const OMITTED_STAGES = new Set([
   'capacity',
   'key use',
   'no-effect warning',
+  'revocation',
 ]);
 
 export class ServiceBench {

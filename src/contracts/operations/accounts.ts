@@ -91,6 +91,7 @@ export const adminCreateAccount = operation('AdminCreateAccount', {
 
 export const adminDeleteAccount = operation('AdminDeleteAccount', {
   kind: 'change',
+  withdrawsAccess: true,
   about:
     'Deletes a named account that owns nothing. Its name becomes free, and its id is not assigned again.',
   subject: 's3.admin.deleteaccount',
@@ -110,6 +111,7 @@ export const adminUsers = operation('AdminUsers', {
 
 export const adminAddUser = operation('AdminAddUser', {
   kind: 'change',
+  withdrawsAccess: true,
   grantsAccess: true,
   returnsSecret: true,
   about:
@@ -156,6 +158,7 @@ export const adminAddUser = operation('AdminAddUser', {
 
 export const adminImportUser = operation('AdminImportUser', {
   kind: 'change',
+  withdrawsAccess: true,
   grantsAccess: true,
   about:
     'Creates or updates the IAM user for one access key of MinIO. As at MinIO, bucket policies grant that user nothing, and ListBuckets shows it the buckets that it may use. It changes no other user or key, and a repeated request changes nothing.',
@@ -215,6 +218,7 @@ export const adminImportUser = operation('AdminImportUser', {
 
 export const adminRemoveUser = operation('AdminRemoveUser', {
   kind: 'change',
+  withdrawsAccess: true,
   about:
     'Removes an IAM user and revokes its access keys, its role sessions and their keys. It also removes its imported service accounts, and withdraws what bucket policies grant to its name. Its buckets and objects stay.',
   subject: 's3.admin.removeuser',

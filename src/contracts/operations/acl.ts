@@ -68,6 +68,7 @@ export const getBucketAcl = operation('GetBucketAcl', {
 
 export const putBucketAcl = operation('PutBucketAcl', {
   kind: 'change',
+  withdrawsAccess: true,
   needsAccount: NO_ANONYMOUS_USE,
   about: 'Sets the ACL of a bucket from a canned ACL, grant headers or a document.',
   http: 'PUT bucket?acl',
@@ -108,6 +109,7 @@ export const getObjectAcl = operation('GetObjectAcl', {
 
 export const putObjectAcl = operation('PutObjectAcl', {
   kind: 'change',
+  withdrawsAccess: true,
   needsAccount: NO_ANONYMOUS_USE,
   about: 'Sets the ACL of an object from a canned ACL, grant headers or a document.',
   http: 'PUT object?acl',

@@ -78,6 +78,7 @@ export const adminCreateKey = operation('AdminCreateKey', {
 
 export const adminKms = operation('AdminKms', {
   kind: 'change',
+  withdrawsAccess: true,
   about: 'Lists or changes the KMS keys that encrypt objects (SSE-KMS).',
   subject: 's3.admin.kms',
   errors: ['InsufficientStorage', 'InvalidRequest', 'NotImplemented', 'ServiceUnavailable'],
@@ -186,6 +187,7 @@ export const adminListKeys = operation('AdminListKeys', {
 
 export const adminLimitKey = operation('AdminLimitKey', {
   kind: 'change',
+  withdrawsAccess: true,
   grantsAccess: true,
   about: 'Changes the permissions or expiry of an access key. Omitted fields are kept.',
   subject: 's3.admin.limitkey',
@@ -201,6 +203,7 @@ export const adminLimitKey = operation('AdminLimitKey', {
 
 export const adminRevokeKey = operation('AdminRevokeKey', {
   kind: 'change',
+  withdrawsAccess: true,
   about: 'Permanently revokes an access key, and the keys that it created, on every node at once.',
   subject: 's3.admin.revokekey',
   errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],

@@ -60,6 +60,7 @@ export const putBucketCors = operation('PutBucketCors', {
 
 export const deleteBucketCors = operation('DeleteBucketCors', {
   kind: 'change',
+  withdrawsAccess: true,
   about: 'Deletes the CORS configuration of a bucket; succeeds if there is none.',
   http: 'DELETE bucket?cors',
   action: 's3:PutBucketCORS',

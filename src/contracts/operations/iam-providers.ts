@@ -3,7 +3,18 @@
 import { CLIENT_IDS_MAX } from '../iam.ts';
 import { PROVIDERS_MAX } from '../roles.ts';
 import { list, object, text } from '../shape.ts';
-import { arn, date, iamChange, iamRead, pageReply, pageRequest, tagKeys, tags } from './iam-shared.ts';
+import {
+  arn,
+  date,
+  iamChange,
+  iamEdit,
+  iamWithdrawal,
+  iamRead,
+  pageReply,
+  pageRequest,
+  tagKeys,
+  tags,
+} from './iam-shared.ts';
 
 const OpenIDConnectProviderArn = arn;
 const ClientID = text([1, 255], 'An audience that tokens may have.', '^[ -~]+$');
@@ -48,37 +59,40 @@ export const listOpenIDConnectProviders = iamRead('ListOpenIDConnectProviders', 
   reply: { OpenIDConnectProviderList: list(PROVIDERS_MAX, object({ Arn: arn })) },
 });
 
-export const deleteOpenIDConnectProvider = iamChange('DeleteOpenIDConnectProvider', {
+export const deleteOpenIDConnectProvider = iamWithdrawal('DeleteOpenIDConnectProvider', {
   about: 'Removes an OIDC provider, and ends its sessions.',
   request: { OpenIDConnectProviderArn },
   reply: {},
 });
 
-export const addClientIDToOpenIDConnectProvider = iamChange('AddClientIDToOpenIDConnectProvider', {
+export const addClientIDToOpenIDConnectProvider = iamEdit('AddClientIDToOpenIDConnectProvider', {
   about: 'Adds an audience to an OIDC provider.',
   request: { OpenIDConnectProviderArn, ClientID },
   reply: {},
 });
 
-export const removeClientIDFromOpenIDConnectProvider = iamChange('RemoveClientIDFromOpenIDConnectProvider', {
-  about: 'Removes an audience from an OIDC provider. Its present sessions continue.',
-  request: { OpenIDConnectProviderArn, ClientID },
-  reply: {},
-});
+export const removeClientIDFromOpenIDConnectProvider = iamWithdrawal(
+  'RemoveClientIDFromOpenIDConnectProvider',
+  {
+    about: 'Removes an audience from an OIDC provider. Its present sessions continue.',
+    request: { OpenIDConnectProviderArn, ClientID },
+    reply: {},
+  },
+);
 
-export const updateOpenIDConnectProviderThumbprint = iamChange('UpdateOpenIDConnectProviderThumbprint', {
+export const updateOpenIDConnectProviderThumbprint = iamWithdrawal('UpdateOpenIDConnectProviderThumbprint', {
   about: 'Replaces the thumbprints of an OIDC provider.',
   request: { OpenIDConnectProviderArn, ThumbprintList },
   reply: {},
 });
 
-export const tagOpenIDConnectProvider = iamChange('TagOpenIDConnectProvider', {
+export const tagOpenIDConnectProvider = iamEdit('TagOpenIDConnectProvider', {
   about: 'Adds tags to an OIDC provider, or replaces their values.',
   request: { OpenIDConnectProviderArn, Tags: tags },
   reply: {},
 });
 
-export const untagOpenIDConnectProvider = iamChange('UntagOpenIDConnectProvider', {
+export const untagOpenIDConnectProvider = iamEdit('UntagOpenIDConnectProvider', {
   about: 'Removes tags from an OIDC provider.',
   request: { OpenIDConnectProviderArn, TagKeys: tagKeys },
   reply: {},

@@ -10,6 +10,8 @@ import {
   document,
   encodedDocument,
   iamChange,
+  iamEdit,
+  iamWithdrawal,
   iamName,
   iamRead,
   page,
@@ -70,19 +72,19 @@ export const listRoles = iamRead('ListRoles', {
   reply: { Roles: page(Role), ...pageReply },
 });
 
-export const updateRole = iamChange('UpdateRole', {
+export const updateRole = iamWithdrawal('UpdateRole', {
   about: 'Changes the description or the longest session of a role.',
   request: { RoleName, ...settings },
   reply: { Role },
 });
 
-export const updateRoleDescription = iamChange('UpdateRoleDescription', {
+export const updateRoleDescription = iamEdit('UpdateRoleDescription', {
   about: 'Changes the description of a role.',
   request: { RoleName, Description: description },
   reply: { Role },
 });
 
-export const updateAssumeRolePolicy = iamChange(
+export const updateAssumeRolePolicy = iamWithdrawal(
   'UpdateAssumeRolePolicy',
   {
     about: 'Replaces the trust policy of a role. Its present sessions continue.',
@@ -92,7 +94,7 @@ export const updateAssumeRolePolicy = iamChange(
   'MalformedPolicyDocument',
 );
 
-export const deleteRole = iamChange(
+export const deleteRole = iamWithdrawal(
   'DeleteRole',
   {
     about: 'Deletes a role that has no inline policies, and ends its sessions.',

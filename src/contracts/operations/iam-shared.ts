@@ -50,19 +50,25 @@ export function iamRead<const Name extends string, Request extends Members, Repl
   return operation(name, { ...declaration, action: `iam:${name}`, kind: 'read', errors: READ_ERRORS });
 }
 
-/** `errors` are those beside the errors of every change. */
-export function iamChange<const Name extends string, Request extends Members, Reply extends Members>(
-  name: Name,
-  declaration: { readonly about: string; readonly request: Request; readonly reply: Reply },
-  ...errors: readonly S3ErrorCode[]
-) {
-  return operation(name, {
-    ...declaration,
-    action: `iam:${name}`,
-    kind: 'change',
-    errors: [...CHANGE_ERRORS, ...errors],
-  });
+/** Returns a function that declares changes. Its `errors` are those beside the errors of every change. */
+function changesWith(traits: { readonly kind: 'change' | 'edit'; readonly withdrawsAccess?: true }) {
+  return <const Name extends string, Request extends Members, Reply extends Members>(
+    name: Name,
+    declaration: { readonly about: string; readonly request: Request; readonly reply: Reply },
+    ...errors: readonly S3ErrorCode[]
+  ) =>
+    operation(name, {
+      ...declaration,
+      ...traits,
+      action: `iam:${name}`,
+      errors: [...CHANGE_ERRORS, ...errors],
+    });
 }
+
+export const iamChange = changesWith({ kind: 'change' });
+export const iamEdit = changesWith({ kind: 'edit' });
+/** The tags of users and roles count too, because conditions of policies read them. */
+export const iamWithdrawal = changesWith({ kind: 'change', withdrawsAccess: true });
 
 /** The operations that users and roles both have. `name` holds the member that names the user or role. */
 export function policyAndTagOperations<Entity extends 'User' | 'Role', Name extends Members>(
@@ -71,7 +77,7 @@ export function policyAndTagOperations<Entity extends 'User' | 'Role', Name exte
 ) {
   const noun = entity.toLowerCase();
   return {
-    putPolicy: iamChange(
+    putPolicy: iamWithdrawal(
       `Put${entity}Policy`,
       {
         about: `Adds or replaces an inline policy of a ${noun}. It applies on every node at once.`,
@@ -90,7 +96,7 @@ export function policyAndTagOperations<Entity extends 'User' | 'Role', Name exte
       request: { ...name, ...pageRequest },
       reply: { PolicyNames: page(policyName), ...pageReply },
     }),
-    deletePolicy: iamChange(`Delete${entity}Policy`, {
+    deletePolicy: iamWithdrawal(`Delete${entity}Policy`, {
       about: `Deletes an inline policy of a ${noun}.`,
       request: { ...name, PolicyName: policyName },
       reply: {},
@@ -100,12 +106,12 @@ export function policyAndTagOperations<Entity extends 'User' | 'Role', Name exte
       request: { ...name, PathPrefix: pathPrefix, ...pageRequest },
       reply: { AttachedPolicies: alwaysEmpty, ...pageReply },
     }),
-    tag: iamChange(`Tag${entity}`, {
+    tag: iamWithdrawal(`Tag${entity}`, {
       about: `Adds tags to a ${noun}, or replaces their values.`,
       request: { ...name, Tags: tags },
       reply: {},
     }),
-    untag: iamChange(`Untag${entity}`, {
+    untag: iamWithdrawal(`Untag${entity}`, {
       about: `Removes tags from a ${noun}.`,
       request: { ...name, TagKeys: tagKeys },
       reply: {},

@@ -7,6 +7,7 @@ import {
   arn,
   date,
   iamChange,
+  iamWithdrawal,
   iamName,
   iamRead,
   page,
@@ -57,7 +58,7 @@ export const listUsers = iamRead('ListUsers', {
   reply: { Users: page(User), ...pageReply },
 });
 
-export const deleteUser = iamChange(
+export const deleteUser = iamWithdrawal(
   'DeleteUser',
   {
     about:

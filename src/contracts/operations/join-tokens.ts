@@ -59,6 +59,7 @@ export const adminJoinTokens = operation('AdminJoinTokens', {
 
 export const adminRevokeJoinToken = operation('AdminRevokeJoinToken', {
   kind: 'change',
+  withdrawsAccess: true,
   about: 'Revokes a join token. A node that has joined with it stays a member.',
   subject: 's3.admin.revokejointoken',
   errors: ['InsufficientStorage', 'ServiceUnavailable'],

@@ -82,6 +82,7 @@ export const adminAddOidcProvider = operation('AdminAddOidcProvider', {
 
 export const adminSetOidcProvider = operation('AdminSetOidcProvider', {
   kind: 'change',
+  withdrawsAccess: true,
   grantsAccess: true,
   about: 'Changes the named settings of an OpenID Connect provider. Existing sessions continue.',
   subject: 's3.admin.setoidcprovider',
@@ -110,6 +111,7 @@ export const adminListOidcProviders = operation('AdminListOidcProviders', {
 
 export const adminRemoveOidcProvider = operation('AdminRemoveOidcProvider', {
   kind: 'change',
+  withdrawsAccess: true,
   about: 'Removes an OpenID Connect provider, and ends all sessions that came from its tokens.',
   subject: 's3.admin.removeoidcprovider',
   errors: CHANGE_ERRORS,

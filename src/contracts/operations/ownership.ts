@@ -24,6 +24,7 @@ export const getBucketOwnershipControls = operation('GetBucketOwnershipControls'
 
 export const putBucketOwnershipControls = operation('PutBucketOwnershipControls', {
   kind: 'change',
+  withdrawsAccess: true,
   needsAccount: 's3:PutBucketOwnershipControls does not support Anonymous requests!',
   about: 'Sets who owns new objects of a bucket, and whether ACLs apply.',
   http: 'PUT bucket?ownershipControls',

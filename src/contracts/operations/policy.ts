@@ -17,6 +17,7 @@ export const getBucketPolicy = operation('GetBucketPolicy', {
 
 export const putBucketPolicy = operation('PutBucketPolicy', {
   kind: 'change',
+  withdrawsAccess: true,
   about: 'Sets a bucket policy.',
   http: 'PUT bucket?policy',
   action: 's3:PutBucketPolicy',
@@ -36,6 +37,7 @@ export const putBucketPolicy = operation('PutBucketPolicy', {
 
 export const deleteBucketPolicy = operation('DeleteBucketPolicy', {
   kind: 'change',
+  withdrawsAccess: true,
   about: 'Deletes the policy of a bucket.',
   http: 'DELETE bucket?policy',
   action: 's3:DeleteBucketPolicy',

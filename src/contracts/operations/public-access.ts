@@ -29,6 +29,7 @@ export const getPublicAccessBlock = operation('GetPublicAccessBlock', {
 
 export const putPublicAccessBlock = operation('PutPublicAccessBlock', {
   kind: 'change',
+  withdrawsAccess: true,
   about: 'Sets the public access block of a bucket.',
   support: { remark: 'per bucket, not per account' },
   http: 'PUT bucket?publicAccessBlock',

@@ -110,6 +110,7 @@ export const putBucketReplication = operation('PutBucketReplication', {
 
 export const deleteBucketReplication = operation('DeleteBucketReplication', {
   kind: 'change',
+  withdrawsAccess: true,
   about: 'Stops replication. Replicas are kept.',
   http: 'DELETE bucket?replication',
   action: 's3:PutReplicationConfiguration',
@@ -213,6 +214,7 @@ export const adminListSites = operation('AdminListSites', {
 
 export const adminRemoveSite = operation('AdminRemoveSite', {
   kind: 'change',
+  withdrawsAccess: true,
   about: 'Removes a site that was added at run time. Rules that name it stop, and its replicas are kept.',
   subject: 's3.admin.removesite',
   errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],

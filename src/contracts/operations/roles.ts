@@ -90,6 +90,7 @@ export const adminCreateRole = operation('AdminCreateRole', {
 
 export const adminSetRole = operation('AdminSetRole', {
   kind: 'change',
+  withdrawsAccess: true,
   grantsAccess: true,
   about:
     'Changes the named settings of a role. A new policy applies to its sessions at once; a new trust policy does not end them.',
@@ -121,6 +122,7 @@ export const adminListRoles = operation('AdminListRoles', {
 
 export const adminDeleteRole = operation('AdminDeleteRole', {
   kind: 'change',
+  withdrawsAccess: true,
   about: 'Deletes a role, and ends its sessions on every node at once.',
   subject: 's3.admin.deleterole',
   errors: CHANGE_ERRORS,
@@ -130,6 +132,7 @@ export const adminDeleteRole = operation('AdminDeleteRole', {
 
 export const adminRevokeRoleSessions = operation('AdminRevokeRoleSessions', {
   kind: 'change',
+  withdrawsAccess: true,
   about: 'Ends all present sessions of a role on every node at once. Trusted callers can assume it again.',
   subject: 's3.admin.revokerolesessions',
   errors: CHANGE_ERRORS,
@@ -139,6 +142,7 @@ export const adminRevokeRoleSessions = operation('AdminRevokeRoleSessions', {
 
 export const adminRevokeSession = operation('AdminRevokeSession', {
   kind: 'change',
+  withdrawsAccess: true,
   about:
     'Ends one session, or all sessions of a subject, and the keys that they created, on every node at once. Sessions are not stored, so any well-formed id or subject is accepted.',
   subject: 's3.admin.revokesession',

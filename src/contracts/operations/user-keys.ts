@@ -70,6 +70,7 @@ export const listAccessKeys = operation('ListAccessKeys', {
 
 export const updateAccessKey = operation('UpdateAccessKey', {
   kind: 'change-access-keys',
+  withdrawsAccess: true,
   about: 'Activates or deactivates an access key of a user, on every node at once.',
   action: 'iam:UpdateAccessKey',
   errors: CHANGE_ERRORS,
@@ -79,6 +80,7 @@ export const updateAccessKey = operation('UpdateAccessKey', {
 
 export const deleteAccessKey = operation('DeleteAccessKey', {
   kind: 'change-access-keys',
+  withdrawsAccess: true,
   about: "Deletes an access key of a user. The user's other keys keep working.",
   action: 'iam:DeleteAccessKey',
   errors: CHANGE_ERRORS,

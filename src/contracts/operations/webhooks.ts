@@ -108,6 +108,7 @@ export const adminListWebhooks = operation('AdminListWebhooks', {
 
 export const adminRemoveWebhook = operation('AdminRemoveWebhook', {
   kind: 'change',
+  withdrawsAccess: true,
   about: 'Removes a webhook and its backlog. Notification configurations that name it receive nothing.',
   subject: 's3.admin.removewebhook',
   errors: CHANGE_ERRORS,

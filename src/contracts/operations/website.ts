@@ -87,6 +87,7 @@ export const putBucketWebsite = operation('PutBucketWebsite', {
 
 export const deleteBucketWebsite = operation('DeleteBucketWebsite', {
   kind: 'change',
+  withdrawsAccess: true,
   about: 'Deletes the website configuration of a bucket; succeeds if there is none.',
   http: 'DELETE bucket?website',
   action: 's3:DeleteBucketWebsite',

@@ -12,7 +12,6 @@ import { importedKeyOf, userIdOf, userRecordId } from '../../contracts/iam.ts';
 import { isFirstKeyOf } from '../../contracts/key-derivation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { AccessKeyRecord } from '../../contracts/records.ts';
-import { REVOKED_SESSIONS_MAX } from '../../contracts/roles.ts';
 import { S3Error, validationError } from '../../contracts/s3-errors.ts';
 import { ACCESS_KEYS_MAX } from '../../base/core/limits.ts';
 import { identityOf } from '../../s3/service/access/access.ts';
@@ -46,8 +45,8 @@ import { isNameOfOtherUser, userSlot } from './user-slot.ts';
 
 const USERS_PER_ACCOUNT_MAX = 500;
 const CLUSTER_RECORDS_MAX = ACCESS_KEYS_MAX * 0.9;
-/** Deleting a user stores a revocation. Tenants leave the rest of those to the operators. */
-const CLUSTER_REVOCATIONS_MAX = REVOKED_SESSIONS_MAX * 0.9;
+/** Deleting a user stores a revocation, which is never refused. At this number, tenants create no users. */
+const CLUSTER_REVOCATIONS_MAX = 9_000;
 /** AWS's quota. */
 const POLICY_BYTES_MAX = 2_048;
 
@@ -59,7 +58,14 @@ export const iamUserOperations = (parts: Parts) => ({
     GetAccessKeyLastUsed: ({ AccessKeyId }, call) => getLastUse(parts, call, AccessKeyId),
   }),
   ...administratorHandlers(parts, {
-    CreateUser: createUser,
+    CreateUser: (request, caller) => {
+      if (caller.iam.revokedSessions.count() >= CLUSTER_REVOCATIONS_MAX)
+        throw new S3Error(
+          'LimitExceeded',
+          'The cluster has too many recent revocations. Try again later, or ask its operator to run predastore user add.',
+        );
+      return createUser(request, caller);
+    },
     ListUsers: (request, caller) =>
       pageOf('Users', usersOf(caller).map(described), (user) => user.UserName, request),
     DeleteUser: ({ UserName }, caller) => deleteUser(caller, UserName),
@@ -135,11 +141,6 @@ async function deleteUser(caller: Administrator, name: string): Promise<Record<s
   await parts.view.barrier().pass();
   const user = existing(slot);
   requireUnused(user);
-  if (iam.revokedSessions.count() >= CLUSTER_REVOCATIONS_MAX)
-    throw new S3Error(
-      'LimitExceeded',
-      'The cluster has too many recent revocations. Try again later, or ask its operator to run predastore user remove.',
-    );
   await iam.removal.end(parts, user);
   await changeEntity(slot, (current) => {
     if (current.created !== user.created) throw noSuchEntity(slot.title);

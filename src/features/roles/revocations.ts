@@ -14,13 +14,12 @@ import type { AccessKeyRecord } from '../../contracts/records.ts';
 import {
   parseProviderArn,
   providerName,
-  REVOKED_SESSIONS_MAX,
   type ProviderRecord,
   type ProviderTable,
   type RevokedSessionTable,
   type RoleTable,
 } from '../../contracts/roles.ts';
-import { invalidRequest, type S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest } from '../../contracts/s3-errors.ts';
 import { NAMED_SCHEDULES_MAX, SESSION_ID, SESSION_ID_PREFIX } from '../../contracts/sessions.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { revokedIfOf } from '../snapshots/schedule-rules.ts';
@@ -73,7 +72,7 @@ export class Revocations {
   /**
    * Ends the keys of an IAM user, and all that it has obtained through roles. Every removal of a user calls
    * this before it deletes the user's record, so an interrupted removal can be repeated. Returns the keys.
-   * The keys of all `serviceAccounts` end before any role session, for which the table may have no room.
+   * The keys of all `serviceAccounts` end before any role session, because that step can fail.
    */
   readonly endUser = async (
     user: AccessKeyRecord,
@@ -112,10 +111,7 @@ export class Revocations {
   /** Returns the schedules that it has stopped. */
   async #endUsers(ids: readonly string[]): Promise<readonly string[]> {
     const holders = [...new Set(ids)].map(userHolder);
-    for (const holder of holders) {
-      if ((await this.#tables.revokedSessions.addHolder(holder)) === 'full')
-        throw tableFull('The key is revoked, but its sessions of roles continue. ');
-    }
+    for (const holder of holders) await this.#tables.revokedSessions.addHolder(holder);
     return this.#stopSchedules(holders);
   }
 
@@ -138,7 +134,6 @@ export class Revocations {
       );
     }
     const outcome = await this.#tables.revokedSessions.add(id);
-    if (outcome === 'full') throw tableFull();
     this.#logger.info('a session was revoked', { id });
     await this.revokeCreatedBy(id);
     return { already_revoked: outcome === 'present' };
@@ -156,8 +151,7 @@ export class Revocations {
     const ids = this.#providersOf(identity).map(({ id }) => id);
     const holders = ids.map((id) => subjectHolder(id, subject));
     const endSessions = async (): Promise<void> => {
-      for (const holder of holders)
-        if ((await revokedSessions.addHolder(holder, this.#time.latestMs())) === 'full') throw tableFull();
+      for (const holder of holders) await revokedSessions.addHolder(holder, this.#time.latestMs());
     };
     const isOfSubject = ({ derived, holder }: AccessKeyRecord): boolean => {
       if (holder !== undefined) return holders.includes(holder);
@@ -199,10 +193,4 @@ export class Revocations {
       this.#logger.info('an access key was revoked with its creator', { id, account, ...fields });
     return revoked;
   }
-}
-
-function tableFull(effect = ''): S3Error {
-  return invalidRequest(
-    `${effect}The cluster keeps ${REVOKED_SESSIONS_MAX} revocations, which is the limit. Use role revoke-sessions.`,
-  );
 }

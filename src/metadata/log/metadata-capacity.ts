@@ -13,9 +13,12 @@
 //       between two periodic checks.
 //   R4. At the limit of the disks, edits are refused like new objects. Other changes and deletions never
 //       are, because only they can free a disk.
+//   R5. A commit that an operator makes to withdraw access is never refused. While edits are refused, a
+//       tenant's is charged to a small allowance. Tenants leave the end of the reserve to the operators.
 
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
 import { METADATA_LOW_FRACTION as LOW, MIB } from '../../base/core/limits.ts';
+import { CallScope } from '../../base/platform/call-scope.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { supervise, Task } from '../../base/platform/task.ts';
@@ -32,6 +35,10 @@ const REFUSAL_MS = 30_000;
 /** What a message takes in addition to its subject and payload: headers and frame. */
 const MESSAGE_OVERHEAD_BYTES = 160;
 const LOOK_AFTER_BYTES_MIN = 256 * 1024;
+/** What the revocations of one allowance may commit through this node, until edits are accepted again. */
+const ALLOWANCE_BYTES = MIB;
+/** A small record is charged this much, because its subject also takes memory. */
+const CHARGE_BYTES_MIN = 1024;
 
 /**
  * What the space is needed for: a new record, a new version of a record, or a deletion. An `edit` is a
@@ -39,11 +46,14 @@ const LOOK_AFTER_BYTES_MIN = 256 * 1024;
  */
 export type CapacityUse = 'object' | 'edit' | 'change' | 'deletion';
 
+/** Who withdraws access: an operator, or a tenant with the name of its allowance. */
+export type Revoker = 'operator' | { readonly allowance: string };
+
 /**
- * The fullness at which changes and deletions are refused. At 1 the limit is reached; at 2 the reserve is
- * used up.
+ * The fullness at which changes, deletions and the revocations of tenants are refused. At 1 the limit is
+ * reached; at 2 the reserve is used up.
  */
-const FULLNESS_MAX = { change: 1.6, deletion: 1.9 } as const;
+const FULLNESS_MAX = { change: 1.6, deletion: 1.9, revocation: 1.95 } as const;
 
 /** One storage limit, and the usage against it. */
 export interface CapacityReading {
@@ -89,6 +99,8 @@ export class MetadataCapacity {
   readonly #options: MetadataCapacityOptions;
   readonly #gauge: GaugeMetric;
   readonly #looks = new Barrier<void>(() => this.#look());
+  readonly #revoker = new CallScope<Revoker>();
+  readonly #chargedBytes = new Map<string, number>();
   /** The reading that is nearest to its limit. */
   #nearest: CapacityReading | undefined;
   #task: Task | undefined;
@@ -96,6 +108,7 @@ export class MetadataCapacity {
   #isLow = false;
   #isFull = false;
   #areDisksFull = false;
+  #isLeftToOperators = false;
   #refusedMs = -Infinity;
   #grownBytes = 0;
   #lookAfterBytes = LOOK_AFTER_BYTES_MIN;
@@ -132,7 +145,7 @@ export class MetadataCapacity {
   /** Whether the remaining space is reserved for other uses. */
   refuses(use: CapacityUse): boolean {
     if (use === 'object') return this.isFull;
-    if (use === 'edit') return this.#areDisksFull;
+    if (use === 'edit') return this.#areDisksFull || this.refuses('change');
     return this.#fullness >= FULLNESS_MAX[use] || (use === 'change' && this.#wasRefused);
   }
 
@@ -142,6 +155,26 @@ export class MetadataCapacity {
     if (use === 'deletion')
       throw new PredastoreError('overloaded', 'deletions wait until the metadata stream has been truncated');
     throw new PredastoreError('metadata-full', 'there is no room for more metadata');
+  }
+
+  /** Runs an operation that withdraws access. The log checks its commits with `requireForRevocation`. */
+  revoking<T>(revoker: Revoker, operation: () => Promise<T>): Promise<T> {
+    return this.#revoker.run(revoker, operation);
+  }
+
+  /** Undefined unless the caller runs inside `revoking`. */
+  get revoker(): Revoker | undefined {
+    return this.#revoker.value;
+  }
+
+  /** Throws if R5 refuses a commit, and otherwise charges it. Omit `bytes` if it has been charged. */
+  requireForRevocation(revoker: Revoker, bytes?: number): void {
+    if (revoker === 'operator' || !this.refuses('edit')) return;
+    const chargedBytes = this.#chargedBytes.get(revoker.allowance) ?? 0;
+    if (this.#isLeftToOperators || (bytes !== undefined && chargedBytes >= ALLOWANCE_BYTES))
+      throw new PredastoreError('metadata-full', 'only operators can withdraw access until there is room');
+    if (bytes !== undefined)
+      this.#chargedBytes.set(revoker.allowance, chargedBytes + Math.max(bytes, CHARGE_BYTES_MIN));
   }
 
   /** Records that the stream refused a write for lack of space. */
@@ -193,6 +226,11 @@ export class MetadataCapacity {
     this.#areDisksFull = readings.some((reading) => reading.of === 'disk' && fullnessOf(reading) >= 1);
     this.#nearest = readings.at(-1);
     this.#fullness = this.#nearest === undefined ? 0 : fullnessOf(this.#nearest);
+    // No server refuses a write at the limit of the memory, so there the allowances are the only bound.
+    this.#isLeftToOperators = readings.some(
+      (reading) => reading.of !== 'memory' && fullnessOf(reading) >= FULLNESS_MAX.revocation,
+    );
+    if (!this.refuses('edit')) this.#chargedBytes.clear();
     this.#lookAfterBytes = Math.max(LOOK_AFTER_BYTES_MIN, Math.min(...readings.map(bytesToNextMark)) / 2);
     this.#judge();
   }
@@ -221,8 +259,7 @@ function bytesToNextMark({ usedBytes, limitBytes, reserveBytes }: CapacityReadin
   const marks = [
     LOW * limitBytes,
     limitBytes,
-    limitBytes + (FULLNESS_MAX.change - 1) * reserveBytes,
-    limitBytes + (FULLNESS_MAX.deletion - 1) * reserveBytes,
+    ...Object.values(FULLNESS_MAX).map((fullness) => limitBytes + (fullness - 1) * reserveBytes),
   ];
   const next = marks.find((mark) => mark > usedBytes);
   return next === undefined ? 0 : next - usedBytes;

@@ -60,7 +60,7 @@ import { CommitQueue } from './commit-queue.ts';
 import { CommitSender, CONFLICT, type OutgoingCommit, type TryOutcome } from './commit-sender.ts';
 import { Guards } from './guards.ts';
 import { SharedBarriers } from './shared-barriers.ts';
-import type { MetadataCapacity } from './metadata-capacity.ts';
+import type { MetadataCapacity, Revoker } from './metadata-capacity.ts';
 import { StreamExtent, type ExtentOptions } from './stream-extent.ts';
 import type { StreamTrust } from './stream-trust.ts';
 import { barrierSubject, isRetainedSubject, orphanMarkSubject, parseSubject } from '../subjects.ts';
@@ -77,7 +77,10 @@ export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'>, Run
   readonly client: StreamClient;
   readonly self: NodeId;
   readonly trust: Pick<StreamTrust, 'applied' | 'check' | 'pictures' | 'throwIfFenced'>;
-  readonly room: Pick<MetadataCapacity, 'isFull' | 'refuses' | 'require' | 'refused'>;
+  readonly room: Pick<
+    MetadataCapacity,
+    'isFull' | 'refuses' | 'require' | 'refused' | 'revoker' | 'requireForRevocation'
+  >;
   /** Absent while the stream is being created, when it has no other writer. */
   readonly feed?: Pick<ViewFeed, 'position' | 'reach' | 'recordAt' | 'tombstoneAt' | 'truncatedTo' | 'watch'>;
   readonly disclosures?: Disclosures;
@@ -229,7 +232,9 @@ export class MetadataLog {
    */
   async commitAll(commits: readonly Commit[]): Promise<CommitOutcome> {
     const { room, feed, disclosures, clock } = this.#options;
-    requireRoom(room, commits);
+    const { revoker } = room;
+    if (revoker === undefined) requireRoom(room, commits);
+    else room.requireForRevocation(revoker, bytesOf(commits));
     this.#commits += 1;
     const messageId = `${this.#instance}.${this.#commits.toString(36)}`;
     const subjects = commits.map(({ subject }) => subject);
@@ -238,6 +243,7 @@ export class MetadataLog {
       places: commits.map((commit) => this.#firstPlace(commit)),
       messageId,
       watch,
+      revoker,
       calledMs: clock.monotonicMs(),
       attempt: undefined,
       tries: 0,
@@ -293,11 +299,14 @@ export class MetadataLog {
 
   async #tryAlone(pending: Pending): Promise<TryOutcome> {
     const { feed, room } = this.#options;
-    const { places } = pending;
+    const { places, revoker } = pending;
     this.#refuse();
     const attempt = this.#attemptOf(pending);
     // The stream may have filled up while the commit waited, or while its group was refused.
-    if (pending.tries === 0 || (pending.sharesGuard && !attempt.isUnsure)) requireRoom(room, places);
+    if (pending.tries === 0 || (pending.sharesGuard && !attempt.isUnsure)) {
+      if (revoker === undefined) requireRoom(room, places);
+      else room.requireForRevocation(revoker);
+    }
     pending.sharesGuard = false;
     pending.groupsLeft = 0;
     if (attempt.timeoutMs() <= 0) return EXPIRED;
@@ -530,6 +539,8 @@ interface Pending {
   places: readonly Place[];
   readonly messageId: string;
   readonly watch: CommitWatch | undefined;
+  /** Set if an operation that withdraws access makes the commit. */
+  readonly revoker: Revoker | undefined;
   readonly calledMs: number;
   /** Undefined until its first try leaves the queue. */
   attempt: Attempt | undefined;
@@ -600,6 +611,10 @@ function messageFor({ subject, record, note, wasAbsent, beginsPair, over, asOf }
 function requireRoom(room: LogOptions['room'], commits: readonly Omit<Commit, 'expected'>[]): void {
   const use = commits.some(({ record }) => record === undefined) ? 'deletion' : 'change';
   if (room.refuses(use) && !commits.every(({ subject }) => isOwnNote(subject))) room.require(use);
+}
+
+function bytesOf(commits: readonly Commit[]): number {
+  return commits.reduce((sum, { subject, record }) => sum + subject.length + (record?.length ?? 0), 0);
 }
 
 function isOwnNote(subject: string): boolean {

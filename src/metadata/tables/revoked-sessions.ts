@@ -4,10 +4,12 @@
 // The revocation clock is a note that counts hours. A node advances it by compare-and-set after it has seen
 // the same count for an hour of its monotonic clock, and only while there are revocations.
 //
+// A revocation is never refused. Tenants cause one only by deleting a user, so the limit on their number
+// applies when a tenant creates a user (features/iam/users.ts).
+//
 // Invariant: the revocation clock never runs faster than real time, however many nodes advance it.
 
 import {
-  REVOKED_SESSIONS_MAX,
   SESSION_SECONDS_MAX,
   type RevocationRecord,
   type RevokedSessionTable,
@@ -71,26 +73,26 @@ export class RevokedSessions implements RevokedSessionTable {
     return this.#parts.view.decoded.sessions.revokedCount;
   }
 
-  async add(accessKeyId: string): Promise<'added' | 'present' | 'full'> {
+  async add(accessKeyId: string): Promise<'added' | 'present'> {
     const hour = await this.#hour();
-    return this.has(accessKeyId) ? 'present' : this.#write(accessKeyId, { v: 1, hour });
+    if (this.has(accessKeyId)) return 'present';
+    await this.#write(accessKeyId, { v: 1, hour });
+    return 'added';
   }
 
-  async addHolder(id: string, atMs?: number): Promise<'added' | 'full'> {
+  async addHolder(id: string, atMs?: number): Promise<void> {
     const hour = await this.#hour();
     const time = atMs !== undefined && { atMs: Math.floor(atMs) };
-    return this.#write(id, { v: 1, hour, ...time });
+    await this.#write(id, { v: 1, hour, ...time });
   }
 
   async #hour(): Promise<number> {
     return decoded(await this.#parts.read(REVOCATION_CLOCK_SUBJECT), REVOCATIONS.decode)?.record.hour ?? 0;
   }
 
-  async #write(id: string, record: RevocationRecord): Promise<'added' | 'full'> {
-    if (!this.has(id) && this.count() >= REVOKED_SESSIONS_MAX) return 'full';
+  async #write(id: string, record: RevocationRecord): Promise<void> {
     const subject = REVOCATIONS.subject(id);
     await commitAndAwaitView(this.#parts, { subject, record: encodeRecord(record), expected: 'any' });
-    return 'added';
   }
 
   /** Advances the revocation clock and removes old revocations until `signal` fires. */

@@ -23,6 +23,7 @@ import type { Direction, LinkLoad } from '../../base/core/link-load.ts';
 import { LinkBudget } from './link-budget.ts';
 import { MemoryBudget, queuedUploadsFor, TRANSFER_WAIT_MAX_MS, type Holder } from './memory-budget.ts';
 import { RequestSlots, type Slot } from './request-slots.ts';
+import { RevocationPasses, type Revoking } from './revocation-passes.ts';
 import { SYSTEM_ACCOUNT } from './shares.ts';
 
 export interface AdmissionOptions extends Pick<Runtime, 'clock' | 'metrics'> {
@@ -54,6 +55,9 @@ const READS_RUNNING_MAX = 8;
 const READS_STARTING_MAX = 2;
 const READ_STARTING_MS = 10;
 
+/** For a request that runs on a pass (revocation-passes.ts). */
+const NO_SLOT: Slot = { release: () => undefined, endTurn: () => undefined, nextTurn: () => undefined };
+
 const REFUSALS = {
   pressure: 'the node is under pressure',
   'queue-full': 'too many requests are waiting',
@@ -73,6 +77,7 @@ interface Budgets extends Partial<Record<Direction, LinkBudget>> {
 export class Admission {
   readonly #options: AdmissionOptions;
   readonly #slots: RequestSlots;
+  readonly #passes: RevocationPasses;
   readonly #budget: MemoryBudget;
   readonly #budgets: Budgets;
   readonly #refusals: CounterMetric;
@@ -85,6 +90,7 @@ export class Admission {
   constructor(options: AdmissionOptions) {
     const { clock, metrics, budgetBytes, uploadsMax, utilizationMeter } = options;
     this.#options = options;
+    this.#passes = new RevocationPasses(clock);
     this.#systemReads = readPacer(clock);
     this.#tenantReads = readPacer(clock);
     this.#slots = new RequestSlots({
@@ -135,10 +141,20 @@ export class Admission {
     return kind;
   };
 
-  /** Waits until the request may run, or fails with `overloaded`. Anonymous callers share one account. */
-  admit(accountId: string | undefined, signal?: AbortSignal, isRead = false): MaybePromise<AdmittedRequest> {
-    if (this.#options.pressure() !== undefined && !this.#isSpared(accountId)) throw this.#refuse('pressure');
+  /**
+   * Waits until the request may run, or fails with `overloaded`. Anonymous callers share one account.
+   * `revoking` is the caller, if the operation withdraws access.
+   */
+  admit(
+    accountId: string | undefined,
+    signal?: AbortSignal,
+    isRead = false,
+    revoking?: Revoking,
+  ): MaybePromise<AdmittedRequest> {
     const claimant = { account: accountId ?? '', signal };
+    if (revoking !== undefined && this.isCongested() && this.#passes.tryTake(revoking))
+      return new RunningRequest(claimant, NO_SLOT, this.#budgets, this.#tenantReads);
+    if (this.#options.pressure() !== undefined && !this.#isSpared(accountId)) throw this.#refuse('pressure');
     const slot = this.#slots.take(claimant, isRead);
     this.#scheduleSample();
     const reads = accountId === SYSTEM_ACCOUNT ? this.#systemReads : this.#tenantReads;

@@ -23,6 +23,7 @@ import { PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { BusCallers } from '../../s3/service/access/bus-callers.ts';
+import { isRevocable } from '../../s3/service/access/current-view.ts';
 import { requireValidSessions } from '../../s3/service/access/session-guard.ts';
 import type { OperationTable, ServiceParts } from '../../s3/service/handler.ts';
 import {
@@ -156,6 +157,7 @@ function servicePartsOf(plan: ServicePlan, runtime: Runtime): ServiceParts {
     unlimitedListAccounts: new Set(config.s3.unlimitedListAccounts),
     unlimitedListPrincipals: principalsWith(config, 'unlimitedList'),
     everyAccountPrincipals: principalsWith(config, 'everyAccount'),
+    configuredPrincipals: principalsOf(config.credentials),
     unlimitedPages: runtime.metrics.counter(
       'predastore_unlimited_listings_total',
       'Listings that returned more than 1000 entries because of unlimited_list_accounts or unlimited_list.',
@@ -234,8 +236,16 @@ export function startFencedService(
     const { fenceReason } = await plan.metadata.status();
     throw new PredastoreError('metadata-fenced', `metadata is fenced: ${fenceReason}`);
   };
-  const state: OperationHandler = async () => ({ result: { ...(await plan.adminStatus()) } });
-  const health: OperationHandler = async () => ({ result: { ...(await plan.adminHealth()) } });
+  const configuredPrincipals = principalsOf(plan.config.credentials);
+  // This node cannot confirm that a stored key or a session is still valid.
+  const reporting =
+    (report: () => Promise<object>): OperationHandler =>
+    async (call) =>
+      isRevocable({ configuredPrincipals }, call.context)
+        ? refuse(call)
+        : { result: { ...(await report()) } };
+  const state = reporting(() => plan.adminStatus());
+  const health = reporting(() => plan.adminHealth());
   const refusals = Object.fromEntries(operationNames.map((name) => [name, refuse])) as OperationTable;
   const parts = {
     ...plan.identities,
@@ -333,8 +343,11 @@ export function principalsWith(
   { credentials }: Pick<Config, 'credentials'>,
   name: 'unlimitedList' | 'everyAccount',
 ): ReadonlySet<string> {
-  const chosen = credentials.filter((credential) => credential[name] === true);
-  return new Set(chosen.map(({ accountId, accessKeyId }) => principalArnOf(accountId, accessKeyId)));
+  return principalsOf(credentials.filter((credential) => credential[name] === true));
+}
+
+function principalsOf(credentials: Config['credentials']): ReadonlySet<string> {
+  return new Set(credentials.map(({ accountId, accessKeyId }) => principalArnOf(accountId, accessKeyId)));
 }
 
 function verifierOf({ config, identities }: ServerPlan, { clock }: Runtime): SignatureVerifier {

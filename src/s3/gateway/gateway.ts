@@ -17,7 +17,6 @@ import { SignatureVerifier, UNSIGNED_PAYLOAD, type Authentication } from '../../
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { deniedBecause, isS3Error, S3Error, type S3ErrorDetail } from '../../contracts/s3-errors.ts';
 import { isReadableBucketName } from '../../contracts/snapshot-buckets.ts';
-import { PredastoreError } from '../../base/core/errors.ts';
 import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
 import { BODY_IDLE_TIMEOUT_MS } from '../../base/core/limits.ts';
 import type { PressureGauge } from '../../base/platform/pressure.ts';
@@ -43,7 +42,8 @@ import {
   type SiteRouter,
 } from './operation.ts';
 import { isAdminCall, adminCall, type OperatorCheck } from './admin-calls.ts';
-import { STS } from './query/actions.ts';
+import { PressureCheck } from './pressure-check.ts';
+import { IAM, STS } from './query/actions.ts';
 import { protocolOf } from './query/protocol.ts';
 import { readQueryCall } from './query/query-call.ts';
 import { queryErrorReply } from './query/replies.ts';
@@ -74,7 +74,7 @@ export interface GatewayOptions extends HostNameOptions, NodeRouteOptions {
   readonly random: Random;
   readonly bodyIdleTimeoutMs?: number;
   /**
-   * While it reports pressure, every request except probes is answered with SlowDown before any other work.
+   * While it reports pressure, requests get SlowDown before any other work, except probes and revocations.
    */
   readonly pressure?: PressureGauge;
   /** The ids of keys whose requests are exempt from that, because admission control decides about them. */
@@ -135,7 +135,7 @@ export class RequestHandler {
   readonly #senderOf: SenderResolver;
   /** Names this process in errors, as `x-amz-id-2` does at AWS. */
   readonly #hostId: string;
-  readonly #systemClaims: readonly string[];
+  readonly #pressure: PressureCheck;
 
   constructor(options: GatewayOptions) {
     this.#options = options;
@@ -146,7 +146,7 @@ export class RequestHandler {
     this.#hosts = new HostNames(options);
     this.#senderOf = senderResolver(options.trustedProxies ?? [], options.portProxies);
     this.#hostId = options.random.bytes(24).toString('base64');
-    this.#systemClaims = (options.systemKeys ?? []).map((id) => `AWS4-HMAC-SHA256 Credential=${id}/`);
+    this.#pressure = new PressureCheck(options.pressure, options.systemKeys);
     this.#nodeRoutes = new NodeRoutes(options);
   }
 
@@ -233,11 +233,12 @@ export class RequestHandler {
     if (exchange.protocol !== undefined) return this.#answerQuery(exchange, entry, body);
     const url = request.url ?? '/';
     // Admin calls are served under pressure too, because an operator may be responding to it.
-    if (!isAdminCall(url, hostBucket) && !this.#namesSystemKey(request)) this.#refuseUnderPressure(response);
+    const mayRevoke = !isAdminCall(url, hostBucket) && this.#pressure.checkUnparsed(request, response);
     requireHeaderSize(request.rawHeaders);
     const target = parseTarget(url, hostBucket);
     const headers = readableHeaders(request.headers, request.rawHeaders, target.query);
     const operation = this.#operationOf(entry, target, headers);
+    if (mayRevoke) this.#pressure.check(response, operation.name);
     if (operation.namesRegion === true) response.setHeader(REGION_HEADER, this.#options.region);
     if (operation.ofOperators !== true) this.#addCrossOrigin(exchange, operation, target);
     const verified = operation.unsigned === true ? UNSIGNED : this.#authenticate(request, target);
@@ -262,11 +263,13 @@ export class RequestHandler {
     const { headers, rawHeaders } = exchange.request;
     const { format, service } = exchange.protocol ?? {};
     if (format === 'query' && service === STS) exchange.crossOrigin = Promise.resolve(STS_CROSS_ORIGIN);
-    this.#refuseUnderPressure(exchange.response);
+    // Only its body shows whether a call to IAM withdraws access.
+    if (service !== IAM) this.#pressure.check(exchange.response);
     requireHeaderSize(rawHeaders);
     const { operation, target, authentication } = await (format === 'control'
       ? readControlCall(exchange, entry, this.#verifier)
       : readQueryCall(exchange, entry, body, this.#verifier));
+    if (service === IAM) this.#pressure.check(exchange.response, operation.name);
     const context = contextOf(exchange, authentication, this.#options.clock.nowMs());
     await this.#perform(exchange, entry, operation, { target, headers, authentication, context, body });
   }
@@ -278,7 +281,7 @@ export class RequestHandler {
     body: SocketBody,
   ): Promise<void> {
     const { url = '/', headers, rawHeaders } = exchange.request;
-    this.#refuseUnderPressure(exchange.response);
+    this.#pressure.check(exchange.response);
     requireHeaderSize(rawHeaders);
     const target = site.targetOf(url, headers.host);
     const operation = site.operationOf(entry.method);
@@ -368,19 +371,6 @@ export class RequestHandler {
     return isSignInCall(raw, hostBucket)
       ? signInCall(method, raw, this.#options.console !== undefined)
       : undefined;
-  }
-
-  /** A false claim gains nothing but the check of its signature. */
-  #namesSystemKey({ headers: { authorization = '' } }: IncomingMessage): boolean {
-    return this.#systemClaims.some((claim) => authorization.startsWith(claim));
-  }
-
-  #refuseUnderPressure(response: ServerResponse): void {
-    const reason = this.#options.pressure?.();
-    if (reason === undefined) return;
-    // A kept connection holds a descriptor and memory; a client that retries opens a new one.
-    response.shouldKeepAlive = false;
-    throw new PredastoreError('overloaded', `the node is not accepting requests: ${reason}`);
   }
 
   /** The lookup of a bucket's rules runs concurrently with the request itself. A preflight makes its own. */

@@ -2,8 +2,9 @@
 // action. Anonymous requests pass, and the system account is not exempt.
 
 import type { CallContext } from '../../net/bus/rpc/operation.ts';
-import { isOperationName, operations } from '../../contracts/operations.ts';
+import { isOperationName, operations, withdrawsAccess } from '../../contracts/operations.ts';
 import type { Clock } from '../../base/platform/clock.ts';
+import { RevocationPasses } from '../../net/admission/revocation-passes.ts';
 import type { Refusals } from './refusals.ts';
 import { TokenBuckets, type Rate } from '../../base/platform/token-bucket.ts';
 
@@ -17,6 +18,7 @@ export class GatewayLimit {
   readonly #rates: ActionRates;
   readonly #refusals: Refusals;
   readonly #buckets: TokenBuckets;
+  readonly #passes: RevocationPasses;
   /** An HTTP request may take several calls, all with the same context. It counts once. */
   readonly #counted = new WeakSet<CallContext>();
 
@@ -24,6 +26,7 @@ export class GatewayLimit {
     this.#rates = rates;
     this.#refusals = refusals;
     this.#buckets = new TokenBuckets(clock);
+    this.#passes = new RevocationPasses(clock);
   }
 
   /** Counts an authenticated call, or throws SlowDown. Calls of operators have no action, and pass. */
@@ -36,9 +39,9 @@ export class GatewayLimit {
     if (rate.rate === 0) return;
     const bucket = this.#buckets.get(`${accountId} ${action}`, rate);
     const waitMs = bucket.waitMs(1);
-    if (waitMs > 0)
+    if (waitMs === 0) bucket.take(1);
+    else if (!withdrawsAccess(operation) || !this.#passes.tryTake(context))
       throw this.#refusals.refuse({ scope: 'gateway', unit: 'requests', name: accountId }, waitMs);
-    bucket.take(1);
     this.#counted.add(context);
   }
 }

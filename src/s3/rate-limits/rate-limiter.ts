@@ -10,6 +10,7 @@ import { isS3Error } from '../../contracts/s3-errors.ts';
 import type { OutgoingBody } from '../../base/core/body.ts';
 import { isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
 import { errorCodeOf } from '../../base/core/errors.ts';
+import { RevocationPasses } from '../../net/admission/revocation-passes.ts';
 import { RequestMeter, type MeterParts } from './request-meter.ts';
 
 type Table = Readonly<Record<OperationName, OperationHandler>>;
@@ -19,8 +20,10 @@ const FORBIDDEN = 403;
 export class RateLimiter {
   readonly #parts: MeterParts;
   readonly #meters = new WeakMap<OperationCall, RequestMeter>();
+  readonly #passes: RevocationPasses;
 
   constructor(parts: MeterParts) {
+    this.#passes = new RevocationPasses(parts.clock);
     this.#parts = parts;
   }
 
@@ -32,9 +35,11 @@ export class RateLimiter {
   limiting(table: Table): Table {
     const limited = Object.entries(table).map(([name, handler]): [string, OperationHandler] => {
       if (name.startsWith('Admin')) return [name, handler];
-      const { takesBody, returnsBody } = operations[name as OperationName];
+      const { takesBody, returnsBody, withdrawsAccess = false } = operations[name as OperationName];
       const movesBytes = takesBody || returnsBody || name === 'UploadPartCopy';
-      return [name, (call) => (this.#mayApply(call) ? this.#run(handler, call, movesBytes) : handler(call))];
+      const isLimited = (call: OperationCall): boolean =>
+        this.#mayApply(call) && !(withdrawsAccess && this.#passes.tryTake(call.context));
+      return [name, (call) => (isLimited(call) ? this.#run(handler, call, movesBytes) : handler(call))];
     });
     return Object.fromEntries(limited) as Table;
   }

@@ -98,6 +98,8 @@ export interface ServiceParts {
   readonly unlimitedListPrincipals: ReadonlySet<string>;
   /** Credentials that act in the buckets of every account, by principal ARN. */
   readonly everyAccountPrincipals: ReadonlySet<string>;
+  /** The keys of the configuration file, by principal ARN. */
+  readonly configuredPrincipals: ReadonlySet<string>;
   /** Undefined: no Spinifex manages accounts. */
   readonly accountRemoval: AccountRemoval | undefined;
   /** Counts the pages that exceeded AWS's limit, which shows whether unlimited listings are still needed. */

@@ -12,6 +12,7 @@ import {
   requirePayers,
   withCapacityCheck,
 } from './access/guards.ts';
+import { type RevocationRoom, withRevocationRoom } from './access/revocation-room.ts';
 import { requireValidSessions } from './access/session-guard.ts';
 import { withoutCannedAcls } from './acl/ignored-acls.ts';
 import { withHeldReplies } from './fast-reads/held-replies.ts';
@@ -30,7 +31,7 @@ interface PipelineParts {
   readonly logChanges: Wrapper;
   readonly deliverLogsWith: (delivery: LogDelivery) => void;
   readonly idempotency: IdempotencyStores;
-  readonly capacity: RecordCapacity;
+  readonly capacity: RecordCapacity & RevocationRoom;
   readonly keyUses: { readonly tracking: Wrapper };
   readonly warnings: WarningParts;
   readonly features: Wrapper;
@@ -70,6 +71,8 @@ export function requestPipeline(parts: ServiceParts, own: PipelineParts): readon
     ['current view', (table) => withCurrentView(parts, table)],
     // Refuses a session that has ended, before it can learn anything about a bucket.
     ['session', (table) => requireValidSessions(parts, table)],
+    // Exempts a revocation from the capacity limits. After the barrier, because it asks who the caller is.
+    ['revocation', (table) => withRevocationRoom(parts, own.capacity, table)],
     // Requires the caller's consent in a Requester Pays bucket.
     ['payer', (table) => requirePayers(parts, table)],
     // Turns the handler's 404 into a 403 for a caller who may not list the bucket.

@@ -1,5 +1,5 @@
 // A cluster whose metadata reaches `max_file_store_bytes`: operators hear of it long before, new objects are refused with 507, reads and
-// deletions go on, and truncation makes room again once a majority of the nodes is back.
+// deletions and revocations go on, and truncation makes room again once a majority of the nodes is back.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
@@ -10,6 +10,9 @@ import { until } from '../../support/until.ts';
 const LIMIT_BYTES = 64 * 1024 * 1024;
 const RECORD_BYTES = 500_000;
 const TAGS = Array.from({ length: 10 }, (_, n) => `${n}${'k'.repeat(120)}=${'v'.repeat(250)}`).join('&');
+const VERSIONING = '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>';
+const PUBLIC_ACCESS_BLOCK =
+  '<PublicAccessBlockConfiguration><BlockPublicAcls>true</BlockPublicAcls></PublicAccessBlockConfiguration>';
 let cluster: TestCluster;
 let wire: S3Wire;
 let keys = 0;
@@ -25,6 +28,11 @@ afterAll(() => cluster?.close(), 60_000);
 async function send(...[call]: Parameters<S3Wire['send']>): Promise<WireReply> {
   keys += 1;
   return wire.send(call);
+}
+
+async function succeeds(...command: string[]): Promise<void> {
+  const { code, text } = await cluster.predastore(...command);
+  expect(code === 0 ? '' : text).toBe('');
 }
 
 const usedPercent = async (): Promise<number> =>
@@ -62,6 +70,9 @@ async function put(): Promise<WireReply & { readonly key: string }> {
 test('at the metadata limit new objects get 507, other requests succeed, and truncation frees space', async () => {
   expect((await send({ method: 'PUT', path: '/full' })).status).toBe(200);
   expect(await cluster.probe(1, '/-/readyz')).toBe('ready\n');
+  const key = JSON.parse((await cluster.predastore('key', 'add', '--json')).text).access_key_id;
+  await succeeds('user', 'add', 'ann', '--bucket', 'full');
+  await succeeds('kms', 'add', '--alias', 'secret');
   // Truncation would make room. It needs a majority of the members: with an absent fourth one, two are too few.
   const bus = await cluster.nodeBus();
   const absent = { v: 1, id: 4, host: '127.0.0.1', port: 9, peerId: 'ab'.repeat(32), startedAt: 'never' };
@@ -99,6 +110,20 @@ test('at the metadata limit new objects get 507, other requests succeed, and tru
 
   const deleted = await Promise.all(written.map((key) => send({ method: 'DELETE', path: `/full/${key}` })));
   expect(deleted.filter(({ status }) => status !== 204)).toEqual([]);
+
+  // This far into the reserve, only a change that withdraws access is accepted.
+  await fill(117);
+  const configure = async (setting: string, document: string): Promise<number> =>
+    (await send({ method: 'PUT', path: '/full', query: { [setting]: '' }, body: Buffer.from(document) }))
+      .status;
+  expect(await configure('versioning', VERSIONING)).toBe(507);
+  expect((await cluster.predastore('key', 'add')).code).not.toBe(0);
+  expect(await configure('publicAccessBlock', PUBLIC_ACCESS_BLOCK)).toBe(200);
+  await succeeds('key', 'limit', key, '--read-only');
+  await succeeds('key', 'remove', key);
+  await succeeds('user', 'remove', 'ann');
+  await succeeds('kms', 'disable', 'alias/secret');
+
   await cluster.restart(3);
   await until(async () => (await put()).status === 200, 120_000);
   expect((await send({ method: 'GET', path: `/full/${first}` })).status).toBe(404);

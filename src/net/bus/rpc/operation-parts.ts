@@ -37,11 +37,13 @@ export interface Permit {
 export function permitFor(
   { admission, operators }: Pick<ServerParts, 'admission' | 'operators'>,
   operation: ServedOperation,
-  { accountId }: CallContext,
+  context: CallContext,
   signal?: AbortSignal,
 ): MaybePromise<Permit> {
   if (isAdminOperation(operation)) return operators.acquire().then((end) => ({ end }));
-  return whenResolved(admission.admit(accountId, signal, operation.description.readOnly), (request) => ({
+  const { readOnly, withdrawsAccess } = operation.description;
+  const revoking = withdrawsAccess === true ? context : undefined;
+  return whenResolved(admission.admit(context.accountId, signal, readOnly, revoking), (request) => ({
     admission: request,
     end: () => request.end(),
   }));

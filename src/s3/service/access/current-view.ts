@@ -8,8 +8,14 @@
 //   - A read of a write-once key may rely on a recent barrier instead (../fast-reads/leased-reads.ts).
 //   - A small PutObject passes it between storing and committing the body, or with its commit
 //     (../objects/put-object.ts).
+//   - An admin call passes it first, unless no record in the metadata can revoke its caller.
 
-import type { OperationCall, OperationHandler, OperationReply } from '../../../net/bus/rpc/operation.ts';
+import type {
+  CallContext,
+  OperationCall,
+  OperationHandler,
+  OperationReply,
+} from '../../../net/bus/rpc/operation.ts';
 import { operations } from '../../../contracts/operations.ts';
 import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
 import { isSnapshotBucketName } from '../../../contracts/snapshot-buckets.ts';
@@ -34,9 +40,23 @@ export function withCurrentView(parts: ServiceParts, table: OperationTable): Ope
     if (longPoll === true || (returnsSecret === true && !isAdmin)) return writing(view, handler);
     if (readsObject === true) return leasing(leases.records, handler, reading(parts, view, handler));
     if (!isAdmin) return readOnly ? reading(parts, view, handler) : writing(view, handler);
-    // Reports and calls to all nodes must also work while the metadata is unavailable.
-    return readOnly || queueGroup === undefined ? handler : operating(parts, view, handler);
+    const confirmed = operating(parts, view, handler);
+    if (!readOnly && queueGroup !== undefined) return confirmed;
+    // Repairs need reports and calls to all nodes while the metadata is unavailable.
+    return (call) => (isRevocable(parts, call.context) ? confirmed(call) : handler(call));
   });
+}
+
+/**
+ * Whether the caller of an admin operation owes its access to a stored key or a session. A key of the
+ * configuration file does not. Neither does a NATS caller: logins with an access key cannot publish on the
+ * admin subjects, so it has a NATS credential of the cluster.
+ */
+export function isRevocable(
+  { configuredPrincipals }: Pick<ServiceParts, 'configuredPrincipals'>,
+  { origin, sessionToken, principalArn = '' }: CallContext,
+): boolean {
+  return origin !== undefined && (sessionToken !== undefined || !configuredPrincipals.has(principalArn));
 }
 
 /** Whether the call is a PutObject that passes its own barrier. It must reveal nothing before its commit. */

@@ -70,6 +70,13 @@ export class IdempotencyStore {
     return (await this.#claim(lease, record)) ?? this.#repeat(lease, record);
   }
 
+  /** Like `enter`, but claims nothing, so it works in a full store. Undefined if the key is not in use. */
+  async find(key: string, print: string): Promise<Standing | undefined> {
+    const seen = standingOf((await this.#parts.stream.read(key))?.payload, print);
+    if (seen === undefined) throw inProgress();
+    return seen === 'free' ? undefined : seen;
+  }
+
   async #claim(lease: KvLease<Uint8Array>, record: ClaimRecord): Promise<Standing | undefined> {
     if (!(await lease.write(encodeClaim(record)))) return undefined;
     return { kind: 'first', claim: new Claim(this.#parts, lease, record) };

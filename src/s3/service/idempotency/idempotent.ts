@@ -5,6 +5,8 @@
 // body. Only successful replies are stored. A failed request has changed nothing or is safe to run again, so
 // it releases its key. Sessions share a key only if they have the same name and permissions.
 //
+// An operation that withdraws access also runs while the store is full. Its reply is then not stored.
+//
 // The key is a header of the NATS request, or the `ClientToken` of an operation that has one at AWS.
 // Tokens have a store of their own, so that any number of them leaves room for the keys.
 
@@ -17,6 +19,7 @@ import type {
 } from '../../../net/bus/rpc/operation.ts';
 import { operations } from '../../../contracts/operations.ts';
 import { invalidRequest, isS3Error, S3Error, validationError } from '../../../contracts/s3-errors.ts';
+import { errorCodeOf } from '../../../base/core/errors.ts';
 import { IDEMPOTENCY_KEY_CHARS_MAX } from '../../../base/core/limits.ts';
 import type { SessionClaims } from '../../../contracts/sessions.ts';
 import { mapHandlers, type OperationTable, type ServiceParts } from '../handler.ts';
@@ -40,7 +43,7 @@ export function withIdempotency(
   return mapHandlers(table, (handler, name) =>
     operations[name].readOnly || operations[name].returnsSecret === true
       ? handler
-      : idempotent(handler, stores, sessions),
+      : idempotent(handler, stores, sessions, operations[name].withdrawsAccess === true),
   );
 }
 
@@ -48,6 +51,7 @@ function idempotent(
   handler: OperationHandler,
   stores: IdempotencyStores,
   sessions: ServiceParts['sessions'],
+  withdrawsAccess: boolean,
 ): OperationHandler {
   return async (call) => {
     const { accountId, sessionToken } = call.context;
@@ -63,13 +67,14 @@ function idempotent(
       sessionToken === undefined
         ? undefined
         : await sessions.identityOf(sessionToken, call.context.origin?.heldMs);
-    const standing = await store
-      .enter(scopeOf(call, idempotencyKey, identity?.session), fingerprintOfCall(call))
-      .catch((error: unknown) => {
-        const isOfToken =
-          token !== undefined && isS3Error(error) && error.code === 'IdempotentParameterMismatch';
-        throw isOfToken ? new S3Error('IdempotencyParameterMismatch') : error;
-      });
+    const [scope, print] = [scopeOf(call, idempotencyKey, identity?.session), fingerprintOfCall(call)];
+    const standing = await store.enter(scope, print).catch((error: unknown) => {
+      if (withdrawsAccess && errorCodeOf(error) === 'overloaded') return store.find(scope, print);
+      const isOfToken =
+        token !== undefined && isS3Error(error) && error.code === 'IdempotentParameterMismatch';
+      throw isOfToken ? new S3Error('IdempotencyParameterMismatch') : error;
+    });
+    if (standing === undefined) return handler(call);
     return standing.kind === 'done' ? replay(standing.record, call) : perform(handler, call, standing.claim);
   };
 }

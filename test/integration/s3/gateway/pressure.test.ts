@@ -1,6 +1,12 @@
-// Under pressure, the gateway refuses a request before it checks the signature, unless it names a system key.
+// Under pressure, the gateway refuses a request before it checks the signature, unless it names a system key
+// or withdraws access.
 
-import { ListBucketsCommand, S3Client } from '@aws-sdk/client-s3';
+import {
+  DeleteBucketPolicyCommand,
+  DeleteBucketTaggingCommand,
+  ListBucketsCommand,
+  S3Client,
+} from '@aws-sdk/client-s3';
 import { expect, test } from '@jest/globals';
 import { startGateway } from '../../../support/test-gateway.ts';
 import { ACCESS_KEY, REGION, SECRET_KEY } from '../../../support/test-signer.ts';
@@ -22,4 +28,20 @@ test.each([
   s3.destroy();
   await gateway.close();
   expect(outcome).toBe(expected);
+});
+
+test('a revocation passes the gateway, but another change of a bucket does not', async () => {
+  const gateway = await startGateway({ pressure: () => 'memory' });
+  const credentials = { accessKeyId: ACCESS_KEY, secretAccessKey: 'a wrong secret' };
+  const s3 = new S3Client({ endpoint: gateway.endpoint, region: REGION, credentials, maxAttempts: 1 });
+
+  const outcomes = await Promise.all(
+    [DeleteBucketPolicyCommand, DeleteBucketTaggingCommand].map((Command) =>
+      s3.send(new Command({ Bucket: 'photos' })).catch((error) => error.name),
+    ),
+  );
+
+  s3.destroy();
+  await gateway.close();
+  expect(outcomes).toEqual(['SignatureDoesNotMatch', 'SlowDown']);
 });

@@ -47,10 +47,10 @@ test('the keys of its service accounts end even if no role session can be revoke
   };
   const tables = {
     accessKeys,
-    revokedSessions: { addHolder: async () => 'full' },
+    revokedSessions: { addHolder: () => Promise.reject(new Error('unavailable')) },
     roles: { list: () => [{}] },
   };
   const removal = new UserRemoval(tables, new Revocations(tables, silentLogger), silentLogger);
-  await expect(removal.end({}, records[0])).rejects.toThrow('which is the limit');
+  await expect(removal.end({}, records[0])).rejects.toThrow('unavailable');
   expect([...keys.keys()]).toEqual(['user-ann', 'user-job']);
 });

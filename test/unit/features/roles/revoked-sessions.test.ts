@@ -1,7 +1,7 @@
 // A revocation is kept until its session must have expired, whatever the wall clocks say.
 
 import { beforeEach, expect, test } from '@jest/globals';
-import { REVOKED_SESSIONS_MAX, SESSION_SECONDS_MAX } from '../../../../src/contracts/roles.ts';
+import { SESSION_SECONDS_MAX } from '../../../../src/contracts/roles.ts';
 import { RevokedSessions } from '../../../../src/metadata/tables/revoked-sessions.ts';
 import { SessionNotes } from '../../../../src/metadata/view/session-notes.ts';
 import { rowOf } from '../../../../src/metadata/view/view-batch.ts';
@@ -75,13 +75,13 @@ test('a revocation that cannot be read still revokes', async () => {
   expect(new RevokedSessions(parts).has('id')).toBe(true);
 });
 
-test('revocations beyond the limit are refused', async () => {
+test('no number of revocations keeps another from being stored', async () => {
   const table = new RevokedSessions(parts);
-  for (let n = 0; n < REVOKED_SESSIONS_MAX; n += 1) await table.add(`id${n}`);
+  for (let n = 0; n < 10_000; n += 1) await table.add(`id${n}`);
   expect([await table.add('more'), await table.add('id1'), table.has('more')]).toEqual([
-    'full',
+    'added',
     'present',
-    false,
+    true,
   ]);
 });
 

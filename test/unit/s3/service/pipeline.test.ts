@@ -52,6 +52,7 @@ test('the pipeline has these stages, outermost first', () => {
     'held reply',
     'current view',
     'session',
+    'revocation',
     'payer',
     'concealed key',
     'features',

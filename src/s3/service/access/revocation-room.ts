@@ -1,0 +1,35 @@
+// Lets an operation that withdraws access commit while the metadata store refuses other changes.
+//
+// The exemption covers every commit that the operation makes. It is unlimited for operators. Tenants have an
+// allowance, because a policy or an ACL that replaces another may just as well grant access
+// (metadata/log/metadata-capacity.ts).
+
+import { operations } from '../../../contracts/operations.ts';
+import type { MetadataCapacity, Revoker } from '../../../metadata/log/metadata-capacity.ts';
+import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
+import { mapHandlers, type OperationTable } from '../handler.ts';
+import { identityOf } from './access.ts';
+import { isOperator, type OperatorParts } from './operators.ts';
+
+export type RevocationRoom = Pick<MetadataCapacity, 'isLow' | 'revoking'>;
+
+export function withRevocationRoom(
+  parts: OperatorParts,
+  room: RevocationRoom,
+  table: OperationTable,
+): OperationTable {
+  return mapHandlers(table, (handler, name) => {
+    if (operations[name].withdrawsAccess !== true) return handler;
+    return async (call) =>
+      room.isLow ? room.revoking(await revokerOf(parts, call), () => handler(call)) : handler(call);
+  });
+}
+
+/** A key with a policy cannot use up the allowance of the keys that could revoke it. */
+async function revokerOf(parts: OperatorParts, { context, operation }: OperationCall): Promise<Revoker> {
+  // Only operators get this far with an admin operation.
+  if (operation.startsWith('Admin') || (await isOperator(parts, context, operation))) return 'operator';
+  const identity = await identityOf(parts, context);
+  const hasAllRights = identity !== undefined && identity.policies === undefined;
+  return { allowance: `${context.accountId ?? ''} ${hasAllRights ? 'owner' : 'limited'}` };
+}
