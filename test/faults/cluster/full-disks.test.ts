@@ -90,6 +90,7 @@ const reserveOf = (node: number): string => join(cluster!.dataOf(node).path, 'sp
   'deleting objects makes room on disks that are full to the last byte, and so does another disk',
   async () => {
     for (let n = 0; n < 36; n += 1) expect(isWhole(await put())).toBe(true);
+    const revoked = JSON.parse((await cluster!.predastore('key', 'add', '--json')).text).access_key_id;
     // Node 3 starts on its full disk, and has no space reserve. The others keep running.
     await cluster!.cluster.signal(nodeId(3), 'SIGKILL');
     await cluster!.untilGone(3);
@@ -102,6 +103,8 @@ const reserveOf = (node: number): string => join(cluster!.dataOf(node).path, 'sp
       const read = () => wires[0]!.send({ method: 'GET', path: `/disks/${key}` });
       expect((await untilValue(read, ({ status }) => status === 200)).body.equals(body)).toBe(true);
     }
+
+    expect((await cluster!.predastore('key', 'remove', revoked)).text).toContain('is revoked');
 
     for (const key of [...bodies.keys()].filter((_, index) => index % 6 > 0)) {
       const remove = () => wires[0]!.send({ method: 'DELETE', path: `/disks/${key}` });
