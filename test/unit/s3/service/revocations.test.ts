@@ -234,3 +234,27 @@ describe('a node that is cut off', () => {
     expect(await exceptions(ADMIN, 'ok', as({}))).toEqual([]);
   });
 });
+
+test('with many revocations in the cluster, a tenant can delete a user but create none', async () => {
+  const principalArn = arnOf(ACCOUNT, 'owner');
+  let user = { id: 'ann', account: ACCOUNT, name: 'ann', created: 'once', iam: { policies: [] } };
+  const change = async (_, changed) => {
+    const before = user;
+    user = changed(before);
+    return before;
+  };
+  const iam = {
+    isFinalized: () => true,
+    logger: silentLogger,
+    ownKeys: { find: () => ({ principalArn }) },
+    revokedSessions: { count: () => 20_000 },
+    removal: { end: async () => undefined },
+    keys: { get: () => user, ofAccount: () => [], change },
+  };
+  const identities = { identityOf: () => ({ caller: { accountId: ACCOUNT } }) };
+  const bench = new ServiceBench({ iam, identities });
+  const caller = { principalArn, origin: { authType: 'REST-HEADER' } };
+  expect(await bench.refusalCode('CreateUser', { UserName: 'bob' }, caller)).toBe('LimitExceeded');
+  await bench.ask('DeleteUser', { UserName: 'ann' }, caller);
+  expect(user).toBeUndefined();
+});
