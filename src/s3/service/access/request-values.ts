@@ -2,6 +2,9 @@
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/amazon-s3-policy-keys.html. A key that is not
 // listed here has no value, and the condition operator determines the result.
+//
+// Invariant: a key has the value that takes effect. A value that the store ignores or overrides, such as an
+// empty header, authorizes nothing. ../acl/ignored-acls.ts applies that to canned ACLs.
 
 import type { CallContext, OperationCall } from '../../../net/bus/rpc/operation.ts';
 import { parseCopySource } from '../../../contracts/copy-source.ts';
@@ -75,6 +78,12 @@ const parameter =
     return typeof value === 'number' || typeof value === 'boolean' ? String(value) : undefined;
   };
 
+/** An empty header has no effect. */
+const header =
+  (name: string): Reader =>
+  (sources) =>
+    sources.request[name] === '' ? undefined : parameter(name)(sources);
+
 /** A key that has no value for a service principal. */
 const unlessService =
   (reader: Reader): Reader =>
@@ -132,17 +141,17 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['s3:delimiter', parameter('Delimiter')],
   ['s3:max-keys', parameter('MaxKeys')],
   ['s3:x-amz-acl', (sources) => parameter('ACL')(sources) ?? parameter('IgnoredACL')(sources)],
-  ['s3:x-amz-grant-read', parameter('GrantRead')],
-  ['s3:x-amz-grant-write', parameter('GrantWrite')],
-  ['s3:x-amz-grant-read-acp', parameter('GrantReadACP')],
-  ['s3:x-amz-grant-write-acp', parameter('GrantWriteACP')],
-  ['s3:x-amz-grant-full-control', parameter('GrantFullControl')],
+  ['s3:x-amz-grant-read', header('GrantRead')],
+  ['s3:x-amz-grant-write', header('GrantWrite')],
+  ['s3:x-amz-grant-read-acp', header('GrantReadACP')],
+  ['s3:x-amz-grant-write-acp', header('GrantWriteACP')],
+  ['s3:x-amz-grant-full-control', header('GrantFullControl')],
   ['s3:versionid', parameter('VersionId')],
   ['s3:x-amz-copy-source', copySourceOf],
   ['s3:x-amz-metadata-directive', parameter('MetadataDirective')],
   ['s3:x-amz-storage-class', parameter('StorageClass')],
-  ['s3:if-match', parameter('IfMatch')],
-  ['s3:if-none-match', parameter('IfNoneMatch')],
+  ['s3:if-match', header('IfMatch')],
+  ['s3:if-none-match', header('IfNoneMatch')],
   ['s3:objectcreationoperation', ({ operation }) => flag(CREATIONS.get(operation))],
   ['s3:x-amz-website-redirect-location', parameter('WebsiteRedirectLocation')],
   ['s3:x-amz-server-side-encryption', parameter('ServerSideEncryption')],
@@ -311,8 +320,15 @@ function remainingRetentionDays({ request, nowMs }: ValueSources): string | unde
   return Number.isNaN(untilMs) ? undefined : String(Math.ceil((untilMs - nowMs) / DAY_MS));
 }
 
+/** Replaces the field `Tagging` for a copy that keeps the tags of its source. */
+export interface CopiedTags {
+  readonly copiedTags?: () => ReadonlyMap<string, string>;
+}
+
 /** Tags that a request brings: `a=1&b=2` with a new object, a TagSet in a document. */
 function requestTags(request: ValueSources['request']): ReadonlyMap<string, string> {
+  const { copiedTags }: CopiedTags = request;
+  if (copiedTags !== undefined) return copiedTags();
   const tagging = request['Tagging'];
   const set =
     typeof tagging === 'object' && tagging !== null ? (tagging as { TagSet?: unknown }).TagSet : undefined;
@@ -352,6 +368,8 @@ export function kmsKeyOfWrite(
   { keyService }: Pick<ServiceParts, 'keyService'>,
   { identity, bucket, request }: Write,
 ): string | undefined {
+  // The customer's key takes the place of the bucket's default.
+  if (request['SSECustomerAlgorithm'] !== undefined) return undefined;
   const asked = bucket && requestedKmsKey(bucket, request);
   if (bucket === undefined || asked === undefined) return undefined;
   return keyService.describe(identity?.caller.accountId ?? bucket.account, asked.name).arn;

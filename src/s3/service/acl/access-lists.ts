@@ -46,6 +46,10 @@ const HEADER_FIELDS = Object.keys(HEADER_PERMISSIONS) as readonly (keyof typeof 
 /** Canned ACLs that change nothing when ACLs are disabled, because the bucket's owner owns every object. */
 const HARMLESS: ReadonlySet<string> = new Set(['private', 'bucket-owner-full-control', 'bucket-owner-read']);
 
+export function hasGrantHeaders(request: Readonly<Record<string, unknown>>): boolean {
+  return HEADER_FIELDS.some((field) => (request[field] ?? '') !== '');
+}
+
 /** Returns the ACL that a request specifies, if any. */
 export function requestedAcl(
   parts: Accounts,
@@ -118,7 +122,7 @@ function requireHarmless(request: AclRequest): void {
   const { ACL: canned } = request;
   if (canned !== undefined && !isCannedAcl(canned, 'object'))
     throw invalidArgument(undefined, 'x-amz-acl', canned);
-  const grants = HEADER_FIELDS.some((field) => (request[field] ?? '') !== '');
+  const grants = hasGrantHeaders(request);
   if (grants || (canned !== undefined && !HARMLESS.has(canned)))
     throw aclRefusal('AccessControlListNotSupported', grants ? {} : request);
 }

@@ -3,10 +3,13 @@
 // Invariants:
 //   1. The ACL is removed before the request is authorized. It therefore needs no permission and grants
 //      nothing, whatever the settings of the bucket are.
-//   2. Conditions on `s3:x-amz-acl` still see it, as `IgnoredACL`, so the setting changes none of them.
+//   2. Conditions on `s3:x-amz-acl` see it, as `IgnoredACL`, only if it describes at least the access that
+//      the request gives. It therefore never authorizes the grants beside it.
 
+import { isCannedAcl } from '../../../auth/acl.ts';
 import type { OperationName } from '../../../contracts/operations.ts';
 import { mapHandlers, type OperationTable, type ServiceParts } from '../handler.ts';
+import { hasGrantHeaders } from './access-lists.ts';
 
 type Setting = Pick<ServiceParts, 'ignoresCannedAcls'>;
 
@@ -27,9 +30,17 @@ export function withoutCannedAcls(parts: Setting, table: OperationTable): Operat
     return (call) => {
       if (!isIgnoredAcl(parts, name, call.parameters['ACL'])) return handler(call);
       const { ACL, ...others } = call.parameters;
-      return handler({ ...call, parameters: { IgnoredACL: ACL, ...others } });
+      const parameters = hasGrantHeaders(others) ? others : { IgnoredACL: nameForConditions(ACL), ...others };
+      return handler({ ...call, parameters });
     };
   });
+}
+
+/** The result is private, which every canned ACL includes. Any other name could match a pattern by chance. */
+function nameForConditions(acl: unknown): string {
+  return typeof acl === 'string' && (isCannedAcl(acl, 'object') || isCannedAcl(acl, 'bucket'))
+    ? acl
+    : 'private';
 }
 
 export function isIgnoredAcl({ ignoresCannedAcls }: Setting, name: OperationName, acl: unknown): boolean {

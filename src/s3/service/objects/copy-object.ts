@@ -38,7 +38,7 @@ export function copyObject(parts: ServiceParts): TypedHandler<'CopyObject'> {
     const source = await authorizeCopySource(parts, call, request);
     await requireLockable(parts, call, bucket, lock);
     if (request.TaggingDirective !== 'REPLACE') {
-      await requireTagCopy(parts, call, source, { bucket, key: request.Key });
+      await requireTagCopy(parts, call, source, { bucket, request });
     }
     const { ChecksumAlgorithm: algorithm } = request;
     const copy = definedFields<CopyRequest>({

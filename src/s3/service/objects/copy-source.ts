@@ -50,24 +50,52 @@ export async function authorizeCopySource(
   };
 }
 
-/** Copying the source's tags requires the permissions to read and to write tags. */
+interface CopyTarget {
+  readonly bucket: BucketRecord;
+  readonly request: Readonly<CopyRequest>;
+}
+
+/**
+ * Copying the source's tags requires the permissions to read and to write tags. Conditions on the tags of the
+ * request must hold for those tags, because the copy ignores its own `Tagging`.
+ */
 export async function requireTagCopy(
   parts: ServiceParts,
   call: OperationCall,
   from: CopySource,
-  to: { readonly bucket: BucketRecord; readonly key: string },
+  to: CopyTarget,
 ): Promise<void> {
   const { bucket, key, versionId } = from;
-  const reads = { action: 's3:GetObjectTagging', Key: key, VersionId: versionId };
-  const writes = { action: 's3:PutObjectTagging', Key: to.key };
-  const may =
-    (await isAllowedOnKey(parts, call, bucket, reads)) &&
-    (await isAllowedOnKey(parts, call, to.bucket, writes));
-  if (may) return;
+  const { Tagging: _ignored, ...request } = to.request;
+  let tags: ReadonlyMap<string, string> = new Map();
+  const conditions = { testTags: false };
+  const copiedTags = (): ReadonlyMap<string, string> => {
+    conditions.testTags = true;
+    return tags;
+  };
+  const asked = keepsOwnTags(from, to) ? {} : { copiedTags };
+  const mayWrite = (): Promise<boolean> =>
+    isAllowedOnKey(parts, call, to.bucket, { action: 's3:PutObject', ...request, ...asked });
+  const mayTag = async (): Promise<boolean> =>
+    (await isAllowedOnKey(parts, call, bucket, {
+      action: 's3:GetObjectTagging',
+      Key: key,
+      VersionId: versionId,
+    })) &&
+    isAllowedOnKey(parts, call, to.bucket, { action: 's3:PutObjectTagging', Key: request.Key, ...asked });
+  // The source is looked up only if its tags can change the verdict.
+  if ((await mayWrite()) && (await mayTag()) && !conditions.testTags) return;
   const version = versionId === undefined ? {} : { versionId };
   const source = await parts.objects.head({ bucket, key, conditions: {}, ...version, recordOnly: true });
-  const isTagged = source.kind === 'found' && Object.keys(source.record.tags ?? {}).length > 0;
-  if (isTagged) throw new S3Error('AccessDenied');
+  if (source.kind !== 'found') return;
+  tags = new Map(Object.entries(source.record.tags ?? {}));
+  if (!(await mayWrite()) || (tags.size > 0 && !(await mayTag()))) throw new S3Error('AccessDenied');
+}
+
+/** An object that is copied onto itself gets no tag that it does not have, and the request claims none. */
+function keepsOwnTags({ bucket, key, versionId }: CopySource, to: CopyTarget): boolean {
+  const { Key, Tagging = '' } = to.request;
+  return bucket.id === to.bucket.id && key === Key && versionId === undefined && Tagging === '';
 }
 
 export function sourceErrorOf(
