@@ -61,3 +61,20 @@ test.each([
   });
   await expect(applying).rejects.toThrow('no quorum');
 });
+
+test('an import disables keys first, and creates users last', async () => {
+  const users = { added: {}, changed: {}, disabled: { status: 'disabled' } };
+  const steps = [];
+  const askAny = async (operation, { access_key_id: id, dry_run }) => {
+    if (operation !== 'AdminImportUser') return { users: [], buckets: [], next: '' };
+    if (!dry_run) steps.push(id);
+    return { name: id, outcome: id === 'added' ? 'created' : 'updated' };
+  };
+  await applyIdentities(planIdentities(readExport(exportOf({ users })), undefined), {
+    calls: { askAny, report: async () => ({ cluster_version: 5 }) },
+    report: new IdentityReport(),
+    accepted: new Acceptances([]),
+    bucketsFromMinio: new Map(),
+  });
+  expect(steps).toEqual(['disabled', 'changed', 'added']);
+});

@@ -2,9 +2,11 @@
 //
 // Invariants:
 //   1. The cluster checks every identity before the first one is changed.
-//   2. A key that was imported earlier, and is not imported now, ends before anything is granted.
+//   2. A key that was imported earlier, and is not imported now, ends before anything is granted. So does one
+//      that MinIO has disabled, and changed users precede new ones.
 //   3. No key gains a bucket from elsewhere through a wildcard, unless the operator accepts it.
 
+import { present } from '../../../../../base/core/assert.ts';
 import { getOrCreate } from '../../../../../base/core/maps.ts';
 import { inParallel } from '../../../../../base/platform/parallel.ts';
 import type { ReplyOf, RequestOf } from '../../../../../contracts/operations.ts';
@@ -153,12 +155,13 @@ async function putAll(
   checked: Replies,
   { calls, account }: Application,
 ): Promise<Replies> {
-  const byName = new Map<string, Request[]>();
+  const phases = [0, 1, 2].map(() => new Map<string, Request[]>());
   for (const { id, user } of planned) {
     const { outcome, turned_off: turnedOff, restore } = checked.get(id) ?? {};
     if (user === undefined || turnedOff === 'user') continue;
     // An interrupted import may have left the role sessions of an inactive key.
     if (outcome === 'unchanged' && user.is_active) continue;
+    const byName = present(phases[phaseOf(user, checked.get(id))], 'a phase');
     getOrCreate(byName, user.name.toLowerCase(), () => []).push({
       account,
       access_key_id: id,
@@ -171,8 +174,14 @@ async function putAll(
     for (const request of requests)
       replies.set(request.access_key_id, await calls.askAny('AdminImportUser', request));
   };
-  await inParallel([...byName.values()], put, CONCURRENT_IMPORTS);
+  for (const byName of phases) await inParallel([...byName.values()], put, CONCURRENT_IMPORTS);
   return replies;
+}
+
+/** Withdrawals come first, then changes that may withdraw or grant access, and then new users. */
+function phaseOf({ is_active: isActive }: NonNullable<Request['user']>, reply: Reply | undefined): number {
+  if (reply?.outcome === 'created') return 2;
+  return isActive && mayGrant(reply) ? 1 : 0;
 }
 
 function reportImport(
