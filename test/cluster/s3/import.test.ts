@@ -338,6 +338,20 @@ const RULE = { ID: 'old', Status: 'Enabled', Filter: { Prefix: 'tmp/' }, Expirat
     expect([await codeWith(...accept), await codeWith('--skip', 'policy')]).toEqual([1, 1]);
   });
 
+  test('copies no object into a bucket that is still public only here', async () => {
+    const Bucket = 'withdrawn';
+    await there('CreateBucket', { Bucket });
+    await setPolicy(there, Bucket, allowing(Bucket, ['*']));
+    await run(minio, Bucket);
+    await there('DeleteBucketPolicy', { Bucket });
+    await there('PutObject', { Bucket, Key: 'k', Body: 'secret' });
+    const left = [{ Reason: expect.stringContaining('its objects were not copied') }];
+    for (const flags of [['--skip', 'policy'], ['--objects-only']])
+      expect(await run(minio, Bucket, ...flags)).toMatchObject({ code: 1, Copied: 0, left });
+    expect(await run(minio, Bucket)).toMatchObject({ code: 0, Copied: 1 });
+    expect(await codeOf(here('GetBucketPolicy', { Bucket }))).toBe('NoSuchBucketPolicy');
+  });
+
   test('fails for skipped lifecycle rules that the source no longer has', async () => {
     const Bucket = 'expiring';
     await there('CreateBucket', { Bucket });

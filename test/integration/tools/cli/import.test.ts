@@ -96,7 +96,7 @@ describe('a policy', () => {
         'b',
       );
       await settings.copyBeforeObjects();
-      await settings.copyAfterObjects({ isComplete: true, own: 0, kept: 0 });
+      await settings.copyAfterObjects({ isComplete: true, own: 0, kept: 0, outdated: 0 });
       return [JSON.parse(Policy).Statement, failed];
     };
   }

@@ -10,20 +10,31 @@
 //   4. Its Allow statements wait for --overwrite if this cluster may have objects that the source has not.
 //   5. Neither --skip nor --accept hides a failure to copy versioning, or an outdated copy of a policy or of
 //      lifecycle rules. They would lose versions, or allow or delete more than the source does.
+//   6. Access is withdrawn before objects are copied, and granted afterwards. If a withdrawal fails or is
+//      skipped, the objects are not copied.
 
-import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { messageOf } from '../../../../base/core/errors.ts';
 import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import type { Store } from '../../../../net/client/index.ts';
-import { absent, isTransientFailure, stopIfFatal } from './failures.ts';
+import { isTransientFailure, stopIfFatal } from './failures.ts';
 import type { ImportReport } from './import-report.ts';
 import type { Journal, LifecycleRules } from './journal.ts';
 import type { ListedItems } from './listed-items.ts';
-import { allowsAnything, withSortedLists } from './portable-policy.ts';
+import { allowsAnything } from './portable-policy.ts';
 import type { S3Source } from './s3-source.ts';
+import {
+  digestOf,
+  isFrom,
+  isRefusal,
+  isWritten,
+  reasonOf,
+  SettingCopies,
+  type Known,
+  type Wanted,
+} from './setting-copies.ts';
 import { SETTINGS, type Parsed, type Setting } from './setting-table.ts';
 import { absentSetting } from './target.ts';
+import { OUTDATED, withdrawAccess } from './withdraw-access.ts';
 
 export interface SettingsParts {
   readonly source: S3Source;
@@ -43,15 +54,8 @@ export interface ObjectsHere {
   readonly own: number;
   /** The copies here whose originals were deleted at the source. */
   readonly kept: number;
-}
-
-interface Wanted extends Parsed<unknown> {
-  readonly name: string;
-  readonly setting: Setting;
-  /** The digest of the source's document. */
-  readonly document: string;
-  /** What the journal has for a copy of it: as this release notes it, and as earlier ones did. */
-  readonly sources: readonly [string, string];
+  /** The objects here that differ from the source's, or may do so. */
+  readonly outdated: number;
 }
 
 const BLOCK = 'public-access-block';
@@ -59,17 +63,15 @@ const AWAITS_OBJECTS = 'its rules could delete data, so they wait until all obje
 const SET_HERE = 'it was set or deleted here, and differs; change it here, or pass --overwrite';
 const PUBLIC_HERE =
   "the policy that was set here makes the bucket PUBLIC, and is not based on the source's current one; change it here";
-const OUTDATED =
-  'an earlier run copied it, and it may now allow or delete more than at the source; let the import copy it ' +
-  'again (without --skip), or replace it here';
-
-type Known = ReturnType<Journal['setting']>;
+const ONLY_HERE = 'objects that exist only here; --overwrite applies them to those too';
 
 export class BucketSettings {
   readonly #parts: SettingsParts;
   readonly #store: Store;
   readonly #bucket: string;
-  readonly #wanted: Wanted[] = [];
+  readonly #copies: SettingCopies;
+  /** By name, in the order of the table. */
+  readonly #wanted = new Map<string, Wanted>();
   /** The settings that could not be read or written. */
   readonly #failed = new Set<string>();
 
@@ -77,6 +79,7 @@ export class BucketSettings {
     this.#parts = parts;
     this.#store = store;
     this.#bucket = bucket;
+    this.#copies = new SettingCopies(parts, store, bucket);
   }
 
   /** A setting of the source, if it has one. Call it after `copyBeforeObjects`. */
@@ -84,20 +87,38 @@ export class BucketSettings {
     return this.#find(name)?.value;
   }
 
+  /** Throws if the objects must not be copied. */
   async copyBeforeObjects(): Promise<void> {
     for (const [name, setting] of Object.entries(SETTINGS)) {
       if (!this.#isSkipped(name) || setting.whenSkipped !== undefined)
         await this.#reporting(name, () => this.#read(name, setting));
     }
-    for (const wanted of this.#toCopy().filter(({ setting }) => setting.precedesObjects === true))
+    for (const wanted of this.#toCopy().filter(({ setting }) => setting.order === 'before-objects'))
       await this.#reporting(wanted.name, () => this.#copy(wanted));
+    for (const [name, setting] of Object.entries(SETTINGS)) await this.#withdraw(name, setting);
     await this.#pauseLifecycle();
+  }
+
+  /** For a run that copies no settings. Throws if the policy that an earlier run copied allows too much. */
+  static async requireCurrentPolicy(parts: SettingsParts, store: Store, bucket: string): Promise<void> {
+    const settings = new BucketSettings({ ...parts, skipped: Object.keys(SETTINGS) }, store, bucket);
+    if (!settings.#copies.wasCopied('policy')) return;
+    for (const [name, setting] of Object.entries(SETTINGS).filter(([, one]) => decidesGrants(one))) {
+      await settings.#reporting(name, () => settings.#read(name, setting));
+      await settings.#withdraw(name, setting);
+    }
   }
 
   /** `objects` is undefined if the comparison did not finish. */
   async copyAfterObjects(objects: ObjectsHere | undefined): Promise<void> {
     await this.#requiring('lifecycle', () => this.#resumeLifecycle());
-    for (const wanted of this.#toCopy().filter(({ setting }) => setting.precedesObjects !== true))
+    // The source may have withdrawn access while the objects were copied.
+    for (const { name, setting } of [...this.#wanted.values()].filter((one) => decidesGrants(one.setting)))
+      await this.#reporting(name, () => this.#read(name, setting));
+    const remaining = this.#toCopy().filter(
+      ({ name, setting }) => setting.order !== 'before-objects' && !this.#failed.has(name),
+    );
+    for (const wanted of remaining)
       await this.#reporting(wanted.name, async () =>
         this.#copy(await this.#restricted(wanted, objects), this.#obstacleTo(wanted, objects)),
       );
@@ -106,7 +127,7 @@ export class BucketSettings {
   }
 
   #find(name: string): Wanted | undefined {
-    return this.#wanted.find((wanted) => wanted.name === name);
+    return this.#wanted.get(name);
   }
 
   #isSkipped(name: string): boolean {
@@ -114,12 +135,13 @@ export class BucketSettings {
   }
 
   #toCopy(): readonly Wanted[] {
-    return this.#wanted.filter(
+    return [...this.#wanted.values()].filter(
       ({ name, setting }) => !this.#isSkipped(name) || setting.whenSkipped === 'copied',
     );
   }
 
   #obstacleTo({ name }: Wanted, objects: ObjectsHere | undefined): string | undefined {
+    if (name === BLOCK) return this.#exposure('lifting its limits', objects);
     if (name !== 'lifecycle') return undefined;
     if (objects?.isComplete !== true) return AWAITS_OBJECTS;
     if (objects.own === 0 || this.#parts.overwrites) return undefined;
@@ -131,15 +153,35 @@ export class BucketSettings {
     if (name !== 'policy' || typeof value !== 'string') return wanted;
     const missingBlock = await this.#missingBlock();
     if (missingBlock !== undefined) return withoutGrants(wanted, missingBlock);
-    const hasOnlyCopies = objects?.own === 0 && objects.kept === 0;
-    if (hasOnlyCopies || this.#parts.overwrites || !allowsAnything(value)) return wanted;
-    const here = await this.#get(wanted);
-    const known = this.#parts.journal.setting(this.#bucket, name);
-    if (isWritten(wanted, here, known) || !this.#mayReplace(wanted, here, known)) return wanted;
-    return withoutGrants(
-      wanted,
-      'they could give access to objects that exist only here; --overwrite applies them to those too',
-    );
+    const exposure = this.#exposure('they', objects);
+    if (exposure === undefined || !allowsAnything(value)) return wanted;
+    const here = await this.#copies.get(wanted.setting);
+    const known = this.#copies.known(name);
+    if (isWritten(wanted, here, known) || !this.#copies.mayReplace(wanted, here, known)) return wanted;
+    return withoutGrants(wanted, exposure);
+  }
+
+  /** Why new access could reach data that the source does not serve. `grant` is the subject of the text. */
+  #exposure(grant: string, objects: ObjectsHere | undefined): string | undefined {
+    if (this.#parts.overwrites) return undefined;
+    if (objects?.own !== 0 || objects.kept > 0) return `${grant} could give access to ${ONLY_HERE}`;
+    if (objects.outdated === 0) return undefined;
+    return `${grant} could give access to outdated copies; run the import again, or pass --overwrite`;
+  }
+
+  async #withdraw(name: string, setting: Setting): Promise<void> {
+    const findWanted = async (): Promise<Wanted | undefined> => {
+      const wanted = this.#find(name);
+      return wanted && this.#withinBlock(wanted);
+    };
+    if (await withdrawAccess(this.#copies, { name, setting, isSkipped: this.#isSkipped(name), findWanted }))
+      this.#parts.report.countSetting(this.#bucket, name);
+  }
+
+  async #withinBlock(wanted: Wanted): Promise<Wanted> {
+    const isPolicy = wanted.name === 'policy' && wanted.value !== undefined;
+    const missingBlock = isPolicy ? await this.#missingBlock() : undefined;
+    return missingBlock === undefined ? wanted : withoutGrants(wanted, missingBlock);
   }
 
   /** Why the source may restrict a public policy in a way that this bucket does not. */
@@ -156,15 +198,15 @@ export class BucketSettings {
     const text = await source.setting(this.#bucket, setting.query);
     const parsed = text === undefined ? { value: undefined } : parse(setting, text, source, this.#bucket);
     const document = digestOf(text === undefined ? text : (setting.normalize?.(text) ?? text));
-    this.#wanted.push({ name, setting, document, sources: [document, digestOf(parsed)], ...parsed });
+    this.#wanted.set(name, { name, setting, document, sources: [document, digestOf(parsed)], ...parsed });
   }
 
   async #copy(wanted: Wanted, obstacle?: string): Promise<void> {
     const { name, value, leftOut } = wanted;
-    const known = this.#parts.journal.setting(this.#bucket, name);
+    const known = this.#copies.known(name);
     if ((value ?? leftOut ?? known) === undefined) return;
-    const here = await this.#get(wanted);
-    if (!this.#mayReplace(wanted, here, known)) return this.#keep(wanted, known);
+    const here = await this.#copies.get(wanted.setting);
+    if (!this.#copies.mayReplace(wanted, here, known)) return this.#keep(wanted, known);
     const isNew = !isWritten(wanted, here, known);
     if (isNew) {
       const hindrance = hindranceTo(wanted, here, obstacle);
@@ -172,7 +214,7 @@ export class BucketSettings {
       await this.#write(wanted, here);
       if (value !== undefined) this.#parts.report.countSetting(this.#bucket, name);
     }
-    await this.#note(wanted, true);
+    await this.#copies.note(wanted, true);
     if (isNew) await this.#announceIfPublic(wanted);
     if (leftOut !== undefined) await this.#leave(name, leftOut);
   }
@@ -194,7 +236,7 @@ export class BucketSettings {
   }
 
   async #checkLifecycle(): Promise<void> {
-    const known = this.#parts.journal.setting(this.#bucket, 'lifecycle');
+    const known = this.#copies.known('lifecycle');
     if (known === undefined) return;
     const here = await this.#lifecycleRules();
     if (here !== undefined && digestOf(here) === known.here && !this.#isCurrent('lifecycle', here, known))
@@ -202,7 +244,7 @@ export class BucketSettings {
   }
 
   async #checkPolicy(): Promise<void> {
-    const known = this.#parts.journal.setting(this.#bucket, 'policy');
+    const known = this.#copies.known('policy');
     const wanted = this.#find('policy');
     // A policy that only this bucket ever had is no difference that the import has caused.
     if (known === undefined && wanted !== undefined && isEmpty(wanted) && !this.#isSkipped('policy')) return;
@@ -227,14 +269,6 @@ export class BucketSettings {
     return wanted !== undefined && (isFrom(wanted, known) || isDeepStrictEqual(here, wanted.value));
   }
 
-  #mayReplace({ setting, value, leftOut }: Wanted, here: unknown, known: Known): boolean {
-    if (digestOf(here) === known?.here || isDeepStrictEqual(here, value)) return true;
-    if (wasNeverSet(setting, here, known)) return true;
-    return (
-      this.#parts.overwrites && value !== undefined && leftOut === undefined && known?.isComplete !== false
-    );
-  }
-
   /** Keeps what a user set or deleted here. That is no failure if they replaced the import's result. */
   async #keep(wanted: Wanted, known: Known): Promise<void> {
     if (isFrom(wanted, known) || isEmpty(wanted)) {
@@ -248,44 +282,26 @@ export class BucketSettings {
   async #write(wanted: Wanted, here: unknown): Promise<void> {
     const { setting, value } = wanted;
     try {
-      await this.#put(setting, value);
+      await this.#copies.put(wanted, value);
     } catch (error) {
       if (!isRefusal(error)) throw error;
       // What an earlier import wrote may allow or delete more than the source does now.
       const substitutes = [value, here].map((one) => (one === undefined ? one : setting.narrow?.(one)));
-      await this.#putFirstAccepted(setting, [...substitutes.filter((one) => one !== undefined), undefined]);
-      await this.#note(wanted, false);
+      await this.#putFirstAccepted(wanted, [...substitutes.filter((one) => one !== undefined), undefined]);
+      await this.#copies.note(wanted, false);
       throw error;
     }
   }
 
-  async #putFirstAccepted(setting: Setting, values: readonly unknown[]): Promise<void> {
+  async #putFirstAccepted(wanted: Wanted, values: readonly unknown[]): Promise<void> {
     for (const value of values) {
       try {
-        await this.#put(setting, value);
+        await this.#copies.put(wanted, value);
         return;
       } catch (error) {
         if (!isRefusal(error) || value === undefined) throw error;
       }
     }
-  }
-
-  async #put(setting: Setting, value: unknown): Promise<void> {
-    if (value === undefined) await setting.remove?.(this.#store, this.#bucket);
-    else await setting.put?.(this.#store, this.#bucket, value);
-  }
-
-  async #get({ setting }: Wanted): Promise<unknown> {
-    return setting.get?.(this.#store, this.#bucket).catch(absent);
-  }
-
-  async #note(wanted: Wanted, isComplete: boolean): Promise<void> {
-    const here = digestOf(await this.#get(wanted));
-    await this.#parts.journal.noteSetting(this.#bucket, wanted.name, {
-      source: wanted.sources[0],
-      here,
-      isComplete,
-    });
   }
 
   async #pauseLifecycle(): Promise<void> {
@@ -372,20 +388,13 @@ function withoutGrants({ name, setting, value, document }: Wanted, reason: strin
   return { name, setting, document, sources: [digestOf([document, reason]), digestOf(parsed)], ...parsed };
 }
 
-/** A setting that an import has written, and that is missing now, was deleted by a user. */
-function wasNeverSet(setting: Setting, here: unknown, known: Known): boolean {
-  const wasWritten = known !== undefined && known.here !== digestOf(undefined);
-  if (here === undefined) return !wasWritten || setting.isPermanent === true;
-  return !wasWritten && setting.isBare?.(here) === true;
+/** The policy, and the Block Public Access that may restrict it. */
+function decidesGrants({ order, whenSkipped }: Setting): boolean {
+  return typeof order !== 'string' && whenSkipped === 'read';
 }
 
 function isEmpty({ value, leftOut }: Wanted): boolean {
   return (value ?? leftOut) === undefined;
-}
-
-/** Whether the import's last copy was made from this document. */
-function isFrom({ sources }: Wanted, known: Known): boolean {
-  return known !== undefined && sources.includes(known.source);
 }
 
 /** A document that this cluster cannot read counts as no setting, so that an outdated copy is removed. */
@@ -398,30 +407,6 @@ function parse(setting: Setting, text: string, { isMinio }: S3Source, bucket: st
   }
 }
 
-/** This cluster may normalize a document, so the journal is asked too. */
-function isWritten(wanted: Wanted, here: unknown, known: Known): boolean {
-  // A policy is stored verbatim, and an earlier release may have translated the same one too widely.
-  if (wanted.name === 'policy' && typeof here === 'string')
-    return typeof wanted.value === 'string' && withSortedLists(here) === withSortedLists(wanted.value);
-  const isAsNoted = isFrom(wanted, known) && known?.isComplete === true && digestOf(here) === known.here;
-  return isAsNoted || isDeepStrictEqual(here, wanted.value);
-}
-
-function reasonOf(error: unknown): string {
-  const element = isS3Error(error) ? error.fields['Element'] : undefined;
-  return element === undefined ? messageOf(error) : `it uses ${element}, which Predastore does not support`;
-}
-
-function isRefusal(error: unknown): boolean {
-  return isS3Error(error) && error.status < 500 && !isTransientFailure(error);
-}
-
 function disabled(rules: LifecycleRules): LifecycleRules {
   return rules.map((rule) => ({ ...rule, Status: 'Disabled' }));
-}
-
-function digestOf(value: unknown): string {
-  return createHash('sha256')
-    .update(JSON.stringify(value ?? null))
-    .digest('hex');
 }

@@ -68,7 +68,7 @@ export async function importBucket(name: string, store: Store, asked: ImportPart
   const parts = await openBucket(name, store, asked).catch(fail);
   if (parts === false) return;
   const settings = parts.objectsOnly ? undefined : new BucketSettings(parts, store, name);
-  const target = await prepare(name, store, settings).catch(fail);
+  const target = await prepare(name, store, parts, settings).catch(fail);
   if (target === false) return;
   const objects = await importObjects(target, parts).catch(fail);
   await settings?.copyAfterObjects(objects === false ? undefined : objects);
@@ -105,8 +105,13 @@ async function createBucket(Bucket: string, store: Store, { source, report }: Im
   }
 }
 
-async function prepare(name: string, store: Store, settings: BucketSettings | undefined): Promise<Target> {
-  await settings?.copyBeforeObjects();
+async function prepare(
+  name: string,
+  store: Store,
+  parts: ImportParts,
+  settings: BucketSettings | undefined,
+): Promise<Target> {
+  await (settings?.copyBeforeObjects() ?? BucketSettings.requireCurrentPolicy(parts, store, name));
   return targetOf(store, name, {
     keepsTimes: settings !== undefined,
     isVersioned: settings?.atSource('versioning') !== undefined,
@@ -135,11 +140,11 @@ async function importObjects(target: Target, parts: ImportParts): Promise<Object
   );
   await journal.written();
   const keptCopies = await handleVanishedCopies(target, parts);
-  const surplus = await compare(target, parts);
+  const { surplus, outdated } = await compare(target, parts);
   await reportUnknownObjects(target, parts);
   const own = Math.max(0, surplus - keptCopies);
   if (own === 0) await parts.onOnlyCopies(target.bucket);
-  return { isComplete: report.failedObjects === failedBefore, own, kept: keptCopies };
+  return { isComplete: report.failedObjects === failedBefore, own, kept: keptCopies, outdated };
 }
 
 function lists({ objectsOnly, skipped }: ImportParts, setting: string): boolean {
@@ -231,16 +236,18 @@ async function updateCopy(
   parts.report.count(hasNewTags || hasNewLock ? 'updated' : 'unchanged');
 }
 
-/**
- * Lists both sides again, and resolves with how many versions here are no copy of what the source lists. An
- * entry whose copy failed in this run was reported already.
- */
-async function compare(target: Target, parts: ImportParts): Promise<number> {
+interface Comparison extends Pick<ObjectsHere, 'outdated'> {
+  /** The versions here that are no copy of what the source lists. */
+  readonly surplus: number;
+}
+
+/** Lists both sides again. An entry whose copy failed in this run was reported already. */
+async function compare(target: Target, parts: ImportParts): Promise<Comparison> {
   const { journal, report } = parts;
   const { bucket } = target;
   report.begin(bucket, 'comparing');
   const [here, Source] = [new LocalListing(target), noTotals()];
-  let [Differences, copies] = [0, 0];
+  let [Differences, copies, outdated] = [0, 0, 0];
   const countUnreadable = async (entry: UnreadableEntry): Promise<void> => {
     Differences += 1;
     if (journal.failureOf(bucket, entry.key, undefined) !== 'reported')
@@ -258,7 +265,9 @@ async function compare(target: Target, parts: ImportParts): Promise<number> {
     const failure = journal.failureOf(bucket, entry.key, nameHereOf(entry));
     // The Go version answers with 404 if it cannot read its metadata, so an earlier copy may be outdated.
     const problem = failure === 'gone' ? LISTED_BUT_GONE : difference;
-    if ((failure ?? problem) !== undefined) Differences += 1;
+    if ((failure ?? problem) === undefined) continue;
+    Differences += 1;
+    outdated += Number(local.current !== undefined);
     if (failure !== 'reported' && problem !== undefined) await report.fail(subjectOf(target, entry), problem);
   }
   const Here = await here.totals();
@@ -266,7 +275,7 @@ async function compare(target: Target, parts: ImportParts): Promise<number> {
   // A listing of objects omits the noncurrent versions.
   const omitsVersions = target.hasVersions && !target.copiesVersions;
   const all = omitsVersions ? await new LocalListing({ ...target, copiesVersions: true }).totals() : Here;
-  return all.Versions - copies;
+  return { surplus: all.Versions - copies, outdated };
 }
 
 /** Whether this cluster has a copy of an entry, even if that is outdated or not current. */

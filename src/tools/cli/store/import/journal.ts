@@ -236,8 +236,9 @@ export class Journal {
     return this.#settings.get(nameOf(bucket, name));
   }
 
-  noteSetting(bucket: string, name: string, copied: CopiedSetting): Promise<unknown> {
-    return this.#settings.put(nameOf(bucket, name), copied);
+  noteSetting(bucket: string, name: string, copied: CopiedSetting | undefined): Promise<unknown> {
+    const row = nameOf(bucket, name);
+    return copied === undefined ? this.#settings.remove(row) : this.#settings.put(row, copied);
   }
 
   /** Call it for a new bucket, which lacks the settings that earlier runs wrote. */

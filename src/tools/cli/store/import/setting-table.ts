@@ -1,10 +1,13 @@
 // Lists the bucket settings that an import looks for, with how each is read from the source and written here.
 
+import { isDeepStrictEqual } from 'node:util';
 import { readDeclared } from '../../../../s3/gateway/document-codec.ts';
 import { rewriteMinioDocument } from '../../../../s3/gateway/minio/documents.ts';
 import { parseXml } from '../../../../s3/gateway/xml-parser.ts';
+import type { RequestOf } from '../../../../contracts/operations.ts';
 import type { Store } from '../../../../net/client/index.ts';
 import { anonymousPolicyOf } from './anonymous-policy.ts';
+import { interimPolicy } from './interim-policy.ts';
 import { onlyDenials, portablePolicy, withSortedLists } from './portable-policy.ts';
 
 export interface Parsed<T> {
@@ -14,11 +17,22 @@ export interface Parsed<T> {
   readonly leftOut?: string;
 }
 
+export interface Interim<T> {
+  /** The value while objects are copied. With `wanted` undefined, it is `here` without what that grants. */
+  between(here: T | undefined, wanted: T | undefined, bucket: string): T | undefined;
+}
+
 export interface Setting<T = unknown> {
   /** The S3 subresource. */
   readonly query: string;
-  /** It affects how objects are stored. The others could hinder the import, and follow the objects. */
-  readonly precedesObjects?: true;
+  /**
+   * When it is written. The import withdraws access before it copies objects, and grants it afterwards.
+   * - `before-objects`: it affects how objects are stored.
+   * - `after-objects`: it neither gives nor limits access.
+   * - `never`: it is only reported, so the import gives no access through it.
+   * - `Interim`: it gives or limits access. It has an interim value first, and the source's afterwards.
+   */
+  readonly order: 'before-objects' | 'after-objects' | 'never' | Interim<T>;
   /** A bucket that has it once can never lose it. */
   readonly isPermanent?: true;
   /** With --skip, it is still read because other decisions depend on it, or even copied. */
@@ -44,7 +58,17 @@ const setting = <T>(declared: Setting<T>): Setting => declared;
 function reported(query: string, isSet: RegExp, leftOut: string): Setting {
   // MinIO answers for logging with an example in a comment.
   const matches = (text: string): boolean => isSet.test(text.replace(/<!--.*?-->/gs, ''));
-  return { query, parse: (text) => ({ value: undefined, ...(matches(text) && { leftOut }) }) };
+  return {
+    query,
+    order: 'never',
+    parse: (text) => ({ value: undefined, ...(matches(text) && { leftOut }) }),
+  };
+}
+
+function enabledIn(flags: object): Readonly<Record<string, true>> {
+  return Object.fromEntries(
+    Object.entries(flags).flatMap(([name, isOn]) => (isOn === true ? [[name, true]] : [])),
+  );
 }
 
 /** By the name that --accept and --skip take, in the order in which they are written. */
@@ -53,7 +77,7 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
     query: 'versioning',
     whenSkipped: 'copied',
     isPermanent: true,
-    precedesObjects: true,
+    order: 'before-objects',
     parse: (text) => {
       const status = parseXml(text, 'VersioningConfiguration').child('Status')?.text.trim();
       const hasMore = /<ExcludedPrefixes>|<ExcludeFolders>true|<MfaDelete>Enabled/.test(text);
@@ -72,7 +96,7 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
     query: 'object-lock',
     isPermanent: true,
     whenSkipped: 'read',
-    precedesObjects: true,
+    order: 'before-objects',
     parse: (text) => {
       const root = parseXml(text, 'ObjectLockConfiguration');
       if (root.child('ObjectLockEnabled')?.text.trim() !== 'Enabled') return { value: undefined };
@@ -87,7 +111,7 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   // Every object is encrypted here, so only SSE-KMS is a setting. It uses the account's default key.
   encryption: setting<string>({
     query: 'encryption',
-    precedesObjects: true,
+    order: 'before-objects',
     parse: (text) => ({ value: /<SSEAlgorithm>\s*(aws:kms(:dsse)?)/.exec(text)?.[1] }),
     get: async (store, Bucket) => {
       const [rule] = (await store.getBucketEncryption({ Bucket })).ServerSideEncryptionConfiguration.Rules;
@@ -99,10 +123,12 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
       return store.putBucketEncryption({ Bucket, ServerSideEncryptionConfiguration: { Rules } });
     },
   }),
-  'public-access-block': setting({
+  'public-access-block': setting<RequestOf<'PutPublicAccessBlock'>['PublicAccessBlockConfiguration']>({
     query: 'publicAccessBlock',
     whenSkipped: 'read',
-    precedesObjects: true,
+    order: {
+      between: (here, wanted) => (here && wanted ? { ...here, ...enabledIn(wanted) } : (here ?? wanted)),
+    },
     parse: (text) => {
       const name = 'PublicAccessBlockConfiguration';
       const value = readDeclared(parseXml(text, name), 'PutPublicAccessBlock', name);
@@ -113,8 +139,10 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
     put: (store, Bucket, PublicAccessBlockConfiguration) =>
       store.putPublicAccessBlock({ Bucket, PublicAccessBlockConfiguration }),
   }),
-  tags: setting({
+  tags: setting<RequestOf<'PutBucketTagging'>['Tagging']['TagSet']>({
     query: 'tagging',
+    // A condition can allow or deny by a tag, so only the source's tags are known to protect its new objects.
+    order: { between: (_here, wanted) => wanted },
     normalize: (text) =>
       text
         .match(/<Tag>.*?<\/Tag>/gs)
@@ -128,8 +156,16 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
     put: (store, Bucket, TagSet) => store.putBucketTagging({ Bucket, Tagging: { TagSet } }),
     remove: (store, Bucket) => store.deleteBucketTagging({ Bucket }),
   }),
-  cors: setting({
+  cors: setting<RequestOf<'PutBucketCors'>['CORSConfiguration']>({
     query: 'cors',
+    order: {
+      between: (here, wanted) => {
+        const CORSRules = (here?.CORSRules ?? []).filter((rule) =>
+          (wanted?.CORSRules ?? []).some((other) => isDeepStrictEqual(rule, other)),
+        );
+        return CORSRules.length === 0 ? undefined : { CORSRules };
+      },
+    },
     parse: (text) => ({
       value: readDeclared(parseXml(text, 'CORSConfiguration'), 'PutBucketCors', 'CORSConfiguration'),
     }),
@@ -137,8 +173,10 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
     put: (store, Bucket, CORSConfiguration) => store.putBucketCors({ Bucket, CORSConfiguration }),
     remove: (store, Bucket) => store.deleteBucketCors({ Bucket }),
   }),
-  website: setting({
+  website: setting<RequestOf<'PutBucketWebsite'>['WebsiteConfiguration']>({
     query: 'website',
+    // It serves only what the policy allows, so a site that has changed stays available.
+    order: { between: (here, wanted) => here && wanted },
     parse: (text) => ({
       value: readDeclared(parseXml(text, 'WebsiteConfiguration'), 'PutBucketWebsite', 'WebsiteConfiguration'),
     }),
@@ -148,6 +186,7 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   }),
   lifecycle: setting({
     query: 'lifecycle',
+    order: 'after-objects',
     whenSkipped: 'read',
     parse: (text) => {
       const root = parseXml(text, 'LifecycleConfiguration');
@@ -161,6 +200,8 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   }),
   'request-payment': setting<'Requester'>({
     query: 'requestPayment',
+    // It refuses anonymous requests.
+    order: { between: (here, wanted) => here ?? wanted },
     parse: (text) => ({ value: /<Payer>\s*Requester/.test(text) ? 'Requester' : undefined }),
     get: async (store, Bucket) =>
       (await store.getBucketRequestPayment({ Bucket })).Payer === 'Requester' ? 'Requester' : undefined,
@@ -169,6 +210,7 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   }),
   policy: setting<string>({
     query: 'policy',
+    order: { between: interimPolicy },
     whenSkipped: 'read',
     normalize: withSortedLists,
     parse: portablePolicy,

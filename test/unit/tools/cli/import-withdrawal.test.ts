@@ -1,0 +1,246 @@
+// An import withdraws access before it copies objects, and grants it afterwards, wherever it is interrupted.
+
+import { describe, expect, test } from '@jest/globals';
+import { S3Error } from '../../../../src/contracts/s3-errors.ts';
+import { CommandError } from '../../../../src/tools/cli/command.ts';
+import { BucketSettings } from '../../../../src/tools/cli/store/import/bucket-settings.ts';
+import { SourceError } from '../../../../src/tools/cli/store/import/failures.ts';
+import { SETTINGS } from '../../../../src/tools/cli/store/import/setting-table.ts';
+import { ObjectBench } from '../../../support/object-bench.ts';
+import { benchOn, outcomeOf } from '../../../support/service-bench.ts';
+
+const Bucket = 'photos';
+const ONLY_COPIES = { isComplete: true, own: 0, kept: 0, outdated: 0 };
+const UNREADABLE = new SourceError(403, 'AccessDenied', 'denied');
+
+const statement = (Effect, prefixes, more) => ({
+  ...{ Effect, Principal: { AWS: ['*'] }, Action: ['s3:GetObject'] },
+  Resource: prefixes.map((prefix) => `arn:aws:s3:::${Bucket}/${prefix}*`),
+  ...more,
+});
+const policy = (...Statement) => ({ policy: JSON.stringify({ Version: '2012-10-17', Statement }) });
+const open = (...prefixes) => policy(statement('Allow', prefixes));
+const xml = (name, content) => `<${name}>${content}</${name}>`;
+const block = (flag) => ({ publicAccessBlock: xml('PublicAccessBlockConfiguration', xml(flag, 'true')) });
+const tag = (value) => ({
+  tagging: xml('Tagging', xml('TagSet', xml('Tag', xml('Key', 'open') + xml('Value', value)))),
+});
+const cors = (...origins) => ({
+  cors: xml(
+    'CORSConfiguration',
+    origins.map((one) => xml('CORSRule', xml('AllowedOrigin', one) + xml('AllowedMethod', 'GET'))).join(''),
+  ),
+});
+const WEBSITE = { website: xml('WebsiteConfiguration', xml('IndexDocument', xml('Suffix', 'index.html'))) };
+const PAYER = { requestPayment: xml('RequestPaymentConfiguration', xml('Payer', 'Requester')) };
+const IF_TAGGED = policy(
+  statement('Allow', ['a'], { Condition: { StringEquals: { 's3:BucketTag/open': 'yes' } } }),
+);
+
+/** A bucket with the objects `a`, `b` and `c`, and the journal of its import. */
+async function start(isMinio = false) {
+  const bench = await benchOn(new ObjectBench());
+  const ask = async (name, request, asked) => (await bench.ask(name, { Bucket, ...request }, asked)).result;
+  for (const Key of 'abc') await ask('PutObject', { Key }, { body: 'x' });
+  const noted = new Map();
+  const world = { ask, atSource: {}, failed: [], beforeStep: () => undefined };
+  const call = (method) => async (request) => {
+    if (!method.startsWith('get')) world.beforeStep(method);
+    return ask(method[0].toUpperCase() + method.slice(1), request);
+  };
+  const store = new Proxy({}, { get: (_, method) => call(method) });
+  const report = {
+    fail: async ({ Setting }) => world.failed.push(Setting),
+    ...Object.fromEntries(
+      ['countSetting', 'addPublicBucket', 'addKeptSetting'].map((name) => [name, () => 0]),
+    ),
+  };
+  const setting = async (_, query) => {
+    if (world.atSource[query] === UNREADABLE) throw UNREADABLE;
+    return world.atSource[query];
+  };
+  const journal = {
+    setting: (_, name) => noted.get(name),
+    noteSetting: async (_, name, copied) => {
+      world.beforeStep('note');
+      noted.set(name, copied);
+    },
+    paused: () => undefined,
+  };
+  const items = { list: ({ subject }) => report.fail(subject) };
+  const parts = { source: { setting, isMinio }, journal, report, items, skipped: [], overwrites: false };
+  /** What an anonymous caller or a browser can use. */
+  world.access = async () => {
+    const found = [];
+    for (const Key of 'abc')
+      if ((await outcomeOf(ask('HeadObject', { Key }, { account: undefined }))) === 'ok') found.push(Key);
+    if ((await outcomeOf(ask('GetBucketWebsite'))) === 'ok') found.push('site');
+    if ((await outcomeOf(ask('GetBucketCors'))) === 'ok')
+      found.push(...(await ask('GetBucketCors')).CORSRules.flatMap((rule) => rule.AllowedOrigins));
+    return found.join(' ');
+  };
+  /** Resolves with the access while the objects are copied. */
+  world.run = async (atSource, { objects = ONLY_COPIES, meanwhile = atSource, ...more } = {}) => {
+    Object.assign(world, { atSource, failed: [] });
+    const settings = new BucketSettings({ ...parts, ...more }, store, Bucket);
+    await settings.copyBeforeObjects();
+    const during = await world.access();
+    world.atSource = meanwhile;
+    await settings.copyAfterObjects(objects);
+    return during;
+  };
+  world.runWithoutSettings = (atSource) => {
+    world.atSource = atSource;
+    return BucketSettings.requireCurrentPolicy(parts, store, Bucket);
+  };
+  return world;
+}
+
+const ALL = statement('Allow', ['']);
+const RESTRICTED = { ...open('a'), ...block('RestrictPublicBuckets') };
+
+/** The setting, its change, the source before and after it, and the access here during and after the run. */
+const CHANGES = [
+  ['policy', 'unchanged', open('a'), open('a'), 'a', 'a'],
+  ['policy', 'new', {}, open('a'), '', 'a'],
+  ['policy', 'deleted', open('a'), {}, '', ''],
+  ['policy', 'narrowed', open('a', 'b'), open('a'), 'a', 'a'],
+  ['policy', 'widened', open('a'), open('a', 'b'), 'a', 'a b'],
+  ['policy', 'changed in both directions', open('a', 'b'), open('b', 'c'), 'b', 'b c'],
+  ['policy', 'given a Deny', policy(ALL), policy(ALL, statement('Deny', ['a'])), '', 'b c'],
+  ['policy', 'malformed', open('a'), { policy: '{' }, '', ''],
+  ['policy', 'for a user', open('a'), policy({ ...ALL, Principal: { AWS: ['222222222222'] } }), '', ''],
+  ['public-access-block', 'new', open('a'), RESTRICTED, '', ''],
+  ['public-access-block', 'lifted', RESTRICTED, { ...open('a'), ...block('BlockPublicAcls') }, '', 'a'],
+  ['public-access-block', 'unreadable', open('a'), { ...open('a'), publicAccessBlock: UNREADABLE }, '', ''],
+  ['tags', 'changed', { ...IF_TAGGED, ...tag('yes') }, { ...IF_TAGGED, ...tag('no') }, '', ''],
+  ['cors', 'changed', cors('x', 'y'), cors('y', 'z'), 'y', 'y z'],
+  ['cors', 'deleted', cors('x'), {}, '', ''],
+  ['website', 'new', {}, WEBSITE, '', 'site'],
+  ['website', 'deleted', WEBSITE, {}, '', ''],
+  ['request-payment', 'new', open('a'), { ...open('a'), ...PAYER }, '', ''],
+].map(([name, change, before, after, during, finished]) => ({
+  name,
+  change,
+  before,
+  after,
+  during,
+  finished,
+}));
+
+test('every setting that is written is tested here, or is known to give no access', () => {
+  const tested = new Set(CHANGES.map(({ name }) => name));
+  const others = Object.entries(SETTINGS).filter(([name, { put }]) => put !== undefined && !tested.has(name));
+  expect(others.map(([name]) => name)).toEqual(['versioning', 'object-lock', 'encryption', 'lifecycle']);
+});
+
+describe.each([false, true])('from MinIO: %s', (isMinio) => {
+  const changes = CHANGES.filter(({ name }) => !isMinio || name === 'policy');
+
+  test.each(changes)('$name is $change', async ({ before, after, during, finished }) => {
+    const world = await start(isMinio);
+    await world.run(before);
+    expect([await world.run(after), await world.access()]).toEqual([during, finished]);
+  });
+
+  test.each(changes)(
+    '$name is $change, and a run stops at each step',
+    async ({ before, after, finished }) => {
+      for (let isStopped = true, last = 0; isStopped; last += 1) {
+        for (const [next, access] of [
+          [after, finished],
+          [{}, ''],
+        ]) {
+          const world = await start(isMinio);
+          await world.run(before);
+          let step = 0;
+          world.beforeStep = () => {
+            if (step++ >= last) throw new CommandError(1, 'stopped');
+          };
+          isStopped = await world.run(after).then(
+            () => false,
+            (error) => error.message === 'stopped' || Promise.reject(error),
+          );
+          world.beforeStep = () => undefined;
+          const during = await world.run(next);
+          expect(access.split(' ')).toEqual(expect.arrayContaining(during.split(' ').filter(Boolean)));
+          expect(await world.access()).toBe(access);
+        }
+      }
+    },
+  );
+});
+
+describe('the objects are not copied', () => {
+  const NOT_COPIED = 'its objects were not copied';
+
+  test.each(['AccessDenied', 'InternalError'])('if a withdrawal fails with %s', async (code) => {
+    const withdrawals = CHANGES.filter(({ change }) => ['deleted', 'narrowed', 'changed'].includes(change));
+    for (const { before, after } of [...withdrawals, { before: open('a'), after: RESTRICTED }]) {
+      const world = await start();
+      await world.run(before);
+      world.beforeStep = (step) => {
+        if (step !== 'note') throw new S3Error(code);
+      };
+      await expect(world.run(after)).rejects.toThrow(NOT_COPIED);
+    }
+  });
+
+  test('if a copied policy is unreadable at the source, and the bucket stays readable', async () => {
+    const world = await start();
+    expect(await world.run({ policy: UNREADABLE })).toBe('');
+    await world.run(open('a'));
+    await expect(world.run({ policy: UNREADABLE })).rejects.toThrow(NOT_COPIED);
+    expect(await world.access()).toBe('a');
+  });
+
+  test('if the run may not replace an outdated policy', async () => {
+    const world = await start();
+    await world.run(open('a'));
+    expect(await world.run(open('a'), { skipped: ['policy'] })).toBe('a');
+    await world.runWithoutSettings(open('a'));
+    await expect(world.run({}, { skipped: ['policy'] })).rejects.toThrow(NOT_COPIED);
+    for (const atSource of [{}, RESTRICTED])
+      await expect(world.runWithoutSettings(atSource)).rejects.toThrow(NOT_COPIED);
+  });
+});
+
+test('a new Deny refuses reads at once, and the writes of the import only afterwards', async () => {
+  const world = await start();
+  const outcomes = async () => [
+    await outcomeOf(world.ask('HeadObject', { Key: 'a' })),
+    await outcomeOf(world.ask('PutObject', { Key: 'a' }, { body: 'y' })),
+  ];
+  world.access = outcomes;
+  const denial = policy(statement('Deny', ['a'], { Action: 's3:*' }));
+  expect([await world.run(denial), await outcomes()]).toEqual([
+    ['AccessDenied', 'ok'],
+    ['AccessDenied', 'AccessDenied'],
+  ]);
+});
+
+test('a policy that was changed here stays, unless --overwrite replaces it', async () => {
+  const world = await start();
+  await world.run(open('a'));
+  await world.ask('PutBucketPolicy', { Policy: open('a', 'b').policy });
+  expect([await world.run(open('a', 'c')), await world.access()]).toEqual(['a b', 'a b']);
+  expect([await world.run(open('a', 'c'), { overwrites: true }), await world.access()]).toEqual(['a', 'a c']);
+});
+
+test('a policy that the source withdraws during the run is not granted', async () => {
+  const world = await start();
+  await world.run(open('a'), { meanwhile: {} });
+  expect(await world.access()).toBe('');
+});
+
+test.each([
+  ['policy', {}, open('a')],
+  ['public-access-block', RESTRICTED, { ...open('a'), ...block('BlockPublicAcls') }],
+])('%s gives no new access to an outdated copy', async (name, before, after) => {
+  const world = await start();
+  await world.run(before);
+  await world.run(after, { objects: { ...ONLY_COPIES, outdated: 1 } });
+  expect([await world.access(), world.failed]).toEqual(['', [name]]);
+  await world.run(after);
+  expect([await world.access(), world.failed]).toEqual(['a', []]);
+});
