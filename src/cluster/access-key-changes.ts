@@ -31,7 +31,7 @@ export interface AccessKeyChangesParts extends Pick<Runtime, 'logger' | 'random'
   readonly isConfigured: (id: string) => boolean;
   /** Whether the user or role of a key that a tenant created is gone. */
   readonly hasEnded: (record: AccessKeyRecord) => boolean;
-  readonly roleKeyExpiry: (record: AccessKeyRecord) => string | undefined;
+  readonly keyExpiry: (record: AccessKeyRecord) => string | undefined;
   readonly endRoleSessions: (id: string, revoked: readonly AccessKeyRecord[]) => Promise<void>;
   /** Ends all that an IAM user holds, and returns the keys that it has revoked. */
   readonly endUser: (user: AccessKeyRecord) => Promise<readonly AccessKeyRecord[]>;
@@ -87,12 +87,15 @@ export class AccessKeyChanges {
     const { access_key_id: id, after = '' } = request;
     const all = this.#parts.keys.list();
     const stateOf = (record: AccessKeyRecord): Partial<Description> => {
-      const expires = record.derived && this.#parts.roleKeyExpiry(record);
+      const expires = record.derived && this.#parts.keyExpiry(record);
+      const hasExpired = expires !== undefined && Date.parse(expires) <= this.#parts.clock.nowMs();
       const user = record.derived && this.#parts.keys.get(record.derived.user);
       return {
         ...(isFirstKeyOf(record, user) && user.iam !== undefined && { user_name: user.name }),
         ...(expires !== undefined && { expires }),
-        ...(this.#parts.hasEnded(record) && { status: 'ended' }),
+        ...((this.#parts.hasEnded(record) || (hasExpired && record.status === undefined)) && {
+          status: 'ended',
+        }),
       };
     };
     if (id !== undefined) {

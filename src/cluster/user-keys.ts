@@ -172,6 +172,14 @@ export class UserKeys implements UserKeyStore {
   readonly roleKeyExpiry = (key: RoleKey): string | undefined =>
     this.#expiryOf(key, this.#parts.roleTables.members);
 
+  /** When a key stops working: by its own expiry, or by that of its user or role. Undefined for never. */
+  readonly keyExpiry = (key: AccessKeyRecord): string | undefined => {
+    const user = key.derived && this.#parts.keys.get(key.derived.user);
+    return [key.expires, isFirstKeyOf(key, user) ? user.expires : undefined, this.roleKeyExpiry(key)]
+      .filter((time) => time !== undefined)
+      .sort((a, b) => Date.parse(a) - Date.parse(b))[0];
+  };
+
   #expiryOf(key: RoleKey, members: RoleTables['members']): string | undefined {
     const role = key.derived?.role && assumedRecord(this.#parts.roleTables, key.account, key.derived.role);
     const expiresMs = typeof role === 'object' ? roleKeyExpiryMs(key, role, members.finalizedMs) : Infinity;
@@ -244,7 +252,7 @@ export class UserKeys implements UserKeyStore {
         id: key.id,
         isActive: key.status === undefined,
         created: key.created,
-        expires: this.roleKeyExpiry(key),
+        expires: this.keyExpiry(key),
       }));
     const configured =
       user.derived.userSecret === undefined ? [] : [{ id: user.derived.user, isActive: true }];

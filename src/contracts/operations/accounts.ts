@@ -44,6 +44,7 @@ const userEntry = {
     'What AdminAddUser has granted. Absent if all its policies were written through IAM.',
   ).optional(),
   other_policies: counter('Its inline policies that were written through IAM.'),
+  expires: text(64, 'When the user and all its keys expire, ISO 8601. Absent: never.').optional(),
   imported_key: text(
     128,
     'For a user from AdminImportUser: the id of the key that it was created for.',

@@ -41,7 +41,7 @@ const accessKey = {
   ).optional(),
   status: oneOf(
     ['inactive', 'deleted', 'ended'],
-    "Absent: active. `deleted`: it still holds the policy and expiry of its user's other keys. `ended`: its user or role is gone, the role's sessions were revoked, or it is of a role and has expired.",
+    "Absent: active. `deleted`: it still holds the policy and expiry of its user's other keys. `ended`: its user or role is gone, the role's sessions were revoked, or it is of a user or role and has expired.",
   ).optional(),
   is_user: flag('This is no key, but the user `name` from CreateUser or AdminAddUser.').optional(),
   created_by: text(

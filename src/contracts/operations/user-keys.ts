@@ -18,7 +18,7 @@ const accessKey = {
   ),
   AccessKeyId: accessKeyId,
   Status: status,
-  Expiration: text(64, 'An extension: when the key of a role expires, ISO 8601.').optional(),
+  Expiration: text(64, 'An extension: when the key expires, ISO 8601.').optional(),
 };
 const created = text(64, 'ISO 8601.');
 const CHANGE_ERRORS = [

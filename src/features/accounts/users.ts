@@ -265,7 +265,7 @@ function cursorOf({ account, name }: AccessKeyRecord): string {
 }
 
 function describe(user: AccessKeyRecord, keys: readonly AccessKeyRecord[]): User {
-  const { name, account, created, iam } = user;
+  const { name, account, created, expires, iam } = user;
   const scope = iam && scopeOfUser(iam);
   const importedKey = importedKeyOf(user);
   return {
@@ -275,6 +275,7 @@ function describe(user: AccessKeyRecord, keys: readonly AccessKeyRecord[]): User
     access_key_ids: keys.filter((key) => isFirstKeyOf(key, user)).map(({ id }) => id),
     ...(scope !== undefined && { scope }),
     other_policies: (iam?.policies.length ?? 0) - (scope === undefined ? 0 : 1),
+    ...(expires !== undefined && { expires }),
     ...(importedKey !== undefined && { imported_key: importedKey }),
   };
 }

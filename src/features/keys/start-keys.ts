@@ -43,7 +43,7 @@ export function startKeys(
       clock: { nowMs: () => time.latestMs() },
       isConfigured: (id) => configured.find(id) !== undefined,
       hasEnded: userKeys.hasEnded,
-      roleKeyExpiry: userKeys.roleKeyExpiry,
+      keyExpiry: userKeys.keyExpiry,
       rolesOfTenant: (account) =>
         metadata.roles
           .list()

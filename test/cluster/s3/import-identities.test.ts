@@ -409,9 +409,16 @@ const REQUESTS = [
     expect((await importOf(archive, ...flags)).errors).toContain('--accept reused:users');
   });
 
-  test('keeps the expiry of a service account', async () => {
+  test('keeps the expiry of a service account, and shows it with the key and with the user', async () => {
     const { keys } = await cluster.ask(1, 'AdminListKeys', {});
-    const expiring = keys.filter(({ account, expires }) => account === report.account && expires !== '');
-    expect(expiring.map(({ name }) => name)).toEqual(['viewer=dated']);
+    const { users } = await cluster.ask(1, 'AdminUsers', { account: report.account });
+    const expiring = (rows) => rows.filter(({ expires }) => expires);
+    const [row, ...others] = expiring(report.identities);
+    expect([row.access_key_id, others]).toEqual(['dated', []]);
+    const { expires } = row;
+    expect(expiring(users)).toMatchObject([{ name: 'viewer=dated', expires }]);
+    expect(
+      expiring(keys).filter(({ account, is_user: isUser }) => account === report.account && !isUser),
+    ).toMatchObject([{ access_key_id: 'dated', expires }]);
   });
 });

@@ -65,7 +65,7 @@ export async function nodeOf(
     endUser: revocations.endUser,
     isConfigured,
     hasEnded: userKeys.hasEnded,
-    roleKeyExpiry: userKeys.roleKeyExpiry,
+    keyExpiry: userKeys.keyExpiry,
   });
   const everyAccountPrincipals = new Set(
     credentials.filter((one) => one.everyAccount).map((one) => arnOf(one.accessKeyId)),

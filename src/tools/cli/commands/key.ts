@@ -229,19 +229,17 @@ function describe(key: Omit<Key, 'policy'>, label: AccountLabel): string {
 
 function describeOrigin(key: Omit<Key, 'policy'>): string[] {
   const { user = '', user_name: userName, subject, created_by: creator = '', expires } = key;
+  const expiry = expires === '' ? [] : [`expires ${expires}`];
   // `user add` records the user itself as the creator.
   if (userName !== undefined)
-    return [`key of the user ${userName}`, ...(creator === user ? [] : [`created by ${creator}`])];
+    return [`key of the user ${userName}`, ...(creator === user ? [] : [`created by ${creator}`]), ...expiry];
   const person = subject === undefined ? '' : ` (subject ${JSON.stringify(subject)})`;
-  return [
-    `created by ${creator}`,
-    `acts as ${user}${person}`,
-    ...(expires === '' ? [] : [`expires ${expires}`]),
-  ];
+  return [`created by ${creator}`, `acts as ${user}${person}`, ...expiry];
 }
 
 function describeLimits({ name, expires, limited, scope, is_user: isUser }: Omit<Key, 'policy'>): string[] {
-  if (isUser === true) return [`the IAM user ${name} (not a key)`];
+  if (isUser === true)
+    return [`the IAM user ${name} (not a key)`, ...(expires === '' ? [] : [`expires ${expires}`])];
   const unscoped = limited ? 'limited by a policy' : 'full access to its account';
   return [
     ...(name === '' ? [] : [JSON.stringify(name)]),

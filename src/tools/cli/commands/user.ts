@@ -124,7 +124,7 @@ async function list(calls: NodeCalls, flags: Flags, filter: Filter): Promise<num
   const rows = users.map((one) => [
     one.name,
     label(one.account),
-    accessText(one),
+    one.expires === undefined ? accessText(one) : `${accessText(one)}, expires ${one.expires}`,
     one.access_key_ids.join(' ') || 'none',
   ]);
   const none = 'No users. To add one: predastore user add NAME --bucket BUCKET';

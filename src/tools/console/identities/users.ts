@@ -4,7 +4,7 @@ import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { actionLink, ask, note, openForm } from '../dialog.ts';
 import { h, type Child } from '../dom.ts';
 import { checkbox, field, PLAIN, type Fields } from '../form-parts.ts';
-import { countText, scopeText } from '../format.ts';
+import { countText, dayText, scopeText } from '../format.ts';
 import { allPages } from '../s3.ts';
 import type { Session } from '../session.ts';
 import { stackedTable } from '../table.ts';
@@ -30,6 +30,7 @@ export async function userTable(
     const permissions = [
       ...(scope === undefined ? [] : [scopeText(scope)]),
       ...(others === 0 ? [] : [countText(others, 'IAM policy', 'IAM policies')]),
+      ...(user.expires === undefined ? [] : [`expires ${dayText(user.expires)}`]),
     ];
     return [
       user.name,

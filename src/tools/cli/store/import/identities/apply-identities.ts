@@ -195,7 +195,13 @@ function reportImport(
   const { name, outcome, turned_off: turnedOff = outcome === 'revoked' ? 'key' : undefined } = reply;
   const isActive = user.is_active && (turnedOff === undefined || turnedOff === 'policy');
   report.add(
-    { access_key_id: id, ...(turnedOff !== 'user' && { user: name }), outcome, is_active: isActive },
+    {
+      access_key_id: id,
+      ...(turnedOff !== 'user' && { user: name }),
+      outcome,
+      is_active: isActive,
+      ...(user.expires !== undefined && { expires: user.expires }),
+    },
     [
       ...differences,
       ...(turnedOff === undefined ? [] : [DIFFERENCES.turnedOff[turnedOff]]),

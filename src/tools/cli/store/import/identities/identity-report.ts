@@ -16,6 +16,8 @@ export interface IdentityRow {
   readonly user?: string;
   readonly outcome: ReplyOf<'AdminImportUser'>['outcome'] | 'not-imported' | 'deactivated' | 'removed';
   readonly is_active: boolean;
+  /** ISO 8601. Absent if the key never expires. */
+  readonly expires?: string;
 }
 
 interface ReportFlags {
@@ -60,13 +62,18 @@ export class IdentityReport {
   }
 
   #table(): readonly string[] {
-    const rows = this.#rows.map(({ access_key_id: id, user = '-', outcome, is_active: isActive }) => [
-      id,
-      user,
-      outcome,
-      isActive ? 'yes' : 'no',
-    ]);
-    return rows.length === 0 ? [] : tableLines([['KEY', 'USER', 'OUTCOME', 'ACTIVE'], ...rows]);
+    const showsExpiry = this.#rows.some(({ expires }) => expires !== undefined);
+    const rows = this.#rows.map(
+      ({ access_key_id: id, user = '-', outcome, is_active: isActive, expires }) => [
+        id,
+        user,
+        outcome,
+        isActive ? 'yes' : 'no',
+        ...(showsExpiry ? [expires ?? 'never'] : []),
+      ],
+    );
+    const names = ['KEY', 'USER', 'OUTCOME', 'ACTIVE', ...(showsExpiry ? ['EXPIRES'] : [])];
+    return rows.length === 0 ? [] : tableLines([names, ...rows]);
   }
 
   #summary(account: string, isDryRun: boolean): string {
