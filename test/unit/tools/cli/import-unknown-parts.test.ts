@@ -95,10 +95,36 @@ describe.each(OF_MINIO)('the policy of %s', (_, translate) => {
     expect(results.map(({ listed }) => listed)).toEqual(['', '', '']);
   });
 
+  test('lists an Allow of s3:HeadBucket, unless the bucket may be listed', () => {
+    expect(translate([allow('HeadBucket', 'b')]).listed).toContain('s3:HeadBucket');
+    expect(translate([allow('HeadBucket', 'b'), allow('ListBucket', 'b*')]).listed).toBe('');
+  });
+
+  test('obeys a Deny of s3:DeleteBucketCors', () => {
+    const { policy } = translate([allow('PutBucketCors', 'b'), deny('DeleteBucketCors', 'b')]);
+    expect(allows(policy, 's3:putbucketcors', 'b')).toBe(false);
+  });
+
   test('denies the bucket whose name an unknown variable may begin', () => {
     const { policy } = translate([allow('ListBucket', 'b'), deny('ListBucket', '${aws:Referer}b')]);
     expect(allows(policy, 's3:listbucket', 'b')).toBe(false);
   });
+});
+
+test("a service account deletes versions only where its own policy allows that, as in MinIO's last release", () => {
+  const { policy, differences } = ofServiceAccount([
+    allow('DeleteObject', 'b/*'),
+    allow('DeleteObjectVersion', 'b/k'),
+  ]);
+  expect(['b/k', 'b/other'].map((key) => allows(policy, 's3:deleteobjectversion', key))).toEqual([
+    true,
+    false,
+  ]);
+  expect(differences.map(({ message }) => message)).toEqual([
+    expect.stringContaining('s3:DeleteObjectVersion'),
+  ]);
+  expect(ofServiceAccount([allow('DeleteObject DeleteObjectVersion', 'b/*')]).differences).toEqual([]);
+  expect(allows(ofUser([allow('DeleteObject', 'b/*')]).policy, 's3:deleteobjectversion')).toBe(true);
 });
 
 test('an archive without the expiries of its service accounts is refused', () => {

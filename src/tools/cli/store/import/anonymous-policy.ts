@@ -16,7 +16,7 @@ import { isObject } from '../../../../contracts/stored-fields.ts';
 import { statementsOf, withSortedLists, type PortablePolicy } from './portable-policy.ts';
 import { UnknownParts } from './unknown-parts.ts';
 import { ActionRules } from './identities/action-rules.ts';
-import { grantsOf, withConditions, type Grant } from './identities/action-table.ts';
+import { grantsOf, listLostHeadBucket, withConditions, type Grant } from './identities/action-table.ts';
 import { DIFFERENCES, type ListDifference } from './identities/differences.ts';
 import { statementsOfGrants } from './identities/inline-policy.ts';
 import { allOf, MINIO_STATEMENT, type MinioStatement } from './identities/minio-export.ts';
@@ -31,7 +31,7 @@ const CALLER = { userName: '', type: 'Anonymous', groups: [] } as const;
 const TITLE = 'the policy';
 /** The principals that match the empty name at MinIO. */
 const ANONYMOUS_PRINCIPAL = /^\**(\?|$)/;
-const MAY_WIDEN = [DIFFERENCES.questionMark, DIFFERENCES.sourceIp];
+const MAY_WIDEN = [DIFFERENCES.questionMark, DIFFERENCES.sourceIp, DIFFERENCES.currentVersion];
 const NAMES_USERS = 'Its statements for named users have no effect at MinIO, and were left out.';
 const TOO_LARGE = 'its translation is too large; write a shorter policy here';
 
@@ -76,6 +76,8 @@ function grantsIn(bucket: string, all: readonly ResolvedStatement[], list: ListD
   const effort = new Effort();
   const of = (statements: readonly ResolvedStatement[]): readonly Grant[] =>
     grantsOf(new ActionRules([statements], list, effort, bucket), list).filter(({ isGlobal }) => !isGlobal);
+  listLostHeadBucket(new ActionRules([all], list, effort, bucket), list);
+  if (all.some(grantsOnlyVersions)) list(DIFFERENCES.currentVersion);
   // The Allow statements are limited too, or a signature of any account would get around a Deny. The
   // condition also keeps `mc anonymous` from removing only some of the actions that replace a pattern.
   const isLimited = all.some(
@@ -95,6 +97,15 @@ function grantsIn(bucket: string, all: readonly ResolvedStatement[], list: ListD
     denies: withConditions(denies, added),
   }));
   return [...allowed, ...denied].filter(({ actions }) => actions.length > 0).map(withAcceptedActions);
+}
+
+function grantsOnlyVersions({ isDeny, actions, notActions }: ResolvedStatement): boolean {
+  const others = actions.filter((action) => action !== 's3:GetObjectVersion');
+  return (
+    !isDeny &&
+    others.length < actions.length &&
+    !namesMinioAction({ actions: others, notActions }, 'GetObject')
+  );
 }
 
 /** A bucket policy may combine an action with the condition key of another only through a pattern. */

@@ -57,6 +57,17 @@ export class ActionRules {
     );
   }
 
+  /** Whether each Allow of the action `inner` is also one of `outer`. It may answer false in doubt. */
+  alsoAllows(outer: string, inner: string, level: Level): boolean {
+    return includesAllows(this.of(outer, level), this.of(inner, level), this.#effort);
+  }
+
+  /** The rules of a service account's own policy alone. Undefined if the caller has none. */
+  ofOwnPolicy(): ActionRules | undefined {
+    const own = this.#layers.slice(1);
+    return own.length === 0 ? undefined : new ActionRules(own, () => undefined, this.#effort);
+  }
+
   both(a: Rule, b: Rule): Rule {
     if (isDeepStrictEqual(a, b)) return a;
     const allows = a.allows.flatMap((x) =>
@@ -125,6 +136,19 @@ export class ActionRules {
       intersection(resource, pattern, this.#effort).some((part) => !except.some((one) => covers(one, part))),
     );
   }
+}
+
+function includesAllows(outer: Rule, inner: Rule, effort: Effort): boolean {
+  if (outer === inner) return true;
+  effort.spend(outer.allows.length * inner.allows.length);
+  return inner.allows.every((one) =>
+    outer.allows.some(
+      ({ resource, except, conditions }) =>
+        covers(resource, one.resource) &&
+        except.every((pattern) => one.except.includes(pattern)) &&
+        conditions.every((condition) => one.conditions.some((other) => isDeepStrictEqual(condition, other))),
+    ),
+  );
 }
 
 /** What MinIO's `pattern` means for the resources here. An inexact result errs as `mayWiden` says. */

@@ -63,7 +63,6 @@ const PLAIN: readonly (readonly [Level, readonly string[]])[] = [
       'GetReplicationConfiguration',
       'ListBucket',
       'ListBucketMultipartUploads',
-      'PutBucketCors',
       'PutBucketNotification',
       'PutBucketObjectLockConfiguration',
       'PutBucketPolicy',
@@ -89,6 +88,7 @@ export function grantsOf(rules: ActionRules, list: ListDifference): readonly Gra
     ...plain,
     listing,
     ofRetention(rules),
+    ofCors(rules, list),
     ...ofVersions(rules, list),
     ...ofTagsAndAcls(rules),
     ...implied(rules),
@@ -101,10 +101,33 @@ function ofRetention(rules: ActionRules): Grant {
   return grant(['PutObjectRetention'], { allows: rules.bucket === undefined ? allows : [], denies });
 }
 
-function ofVersions(rules: ActionRules, list: ListDifference): readonly Grant[] {
-  // MinIO needs no Allow of s3:DeleteObjectVersion, but obeys a Deny.
+/** One action here both replaces and deletes the CORS rules. */
+function ofCors(rules: ActionRules, list: ListDifference): Grant {
+  const [put, deletion] = [rules.of('PutBucketCors', 'bucket'), rules.of('DeleteBucketCors', 'bucket')];
+  if (put === deletion || deletion.denies.length === 0) return grant(['PutBucketCors'], put);
+  if (put.allows.length > 0) list(DIFFERENCES.corsDeletion);
+  return grant(['PutBucketCors'], { allows: put.allows, denies: [...put.denies, ...deletion.denies] });
+}
+
+/** Since September 2025, MinIO also answers HeadBucket to a caller who has only the action of that name. */
+export function listLostHeadBucket(rules: ActionRules, list: ListDifference): void {
+  if (!rules.alsoAllows('ListBucket', 'HeadBucket', 'bucket')) list(DIFFERENCES.headBucket);
+}
+
+/**
+ * MinIO needs no Allow of s3:DeleteObjectVersion, but obeys a Deny. Its last release does need that Allow in
+ * the own policy of a service account, and an archive does not tell its release.
+ */
+function versionDeletion(rules: ActionRules, list: ListDifference): Rule {
   const { allows, denies } = rules.of('DeleteObject', 'object');
   const deletion = { allows, denies: [...denies, ...rules.of('DeleteObjectVersion', 'object').denies] };
+  const own = allows.length === 0 ? undefined : rules.ofOwnPolicy();
+  if (own === undefined || own.alsoAllows('DeleteObjectVersion', 'DeleteObject', 'object')) return deletion;
+  list(DIFFERENCES.versionDeletion);
+  return rules.both(deletion, own.of('DeleteObjectVersion', 'object'));
+}
+
+function ofVersions(rules: ActionRules, list: ListDifference): readonly Grant[] {
   const listing = rules.either(
     rules.of('ListBucketVersions', 'bucket'),
     rules.of('ListBucket', 'bucket'),
@@ -115,7 +138,7 @@ function ofVersions(rules: ActionRules, list: ListDifference): readonly Grant[] 
     rules.of('GetObjectVersion', 'object'),
   );
   return [
-    grant(['DeleteObjectVersion'], deletion),
+    grant(['DeleteObjectVersion'], versionDeletion(rules, list)),
     grant(['ListBucketVersions'], listing),
     grant(['GetObjectVersionAttributes'], attributes),
   ];

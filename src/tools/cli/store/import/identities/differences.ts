@@ -44,6 +44,18 @@ export const DIFFERENCES = {
   versionListing: note(
     `A Deny of s3:ListBucket or s3:ListBucketVersions refuses listings of versions here, which MinIO allowed through the other action. If they are needed: ${REWRITE.toLowerCase()}.`,
   ),
+  versionDeletion: note(
+    `Deleting a version needs an Allow of s3:DeleteObjectVersion in the service account's own policy. MinIO asks for that only since October 2025. If the application deletes versions, add the action at MinIO and import again.`,
+  ),
+  corsDeletion: note(
+    'A Deny of s3:DeleteBucketCors also refuses changes of the CORS rules here. Set them with another key.',
+  ),
+  headBucket: loss(
+    `An Allow of s3:HeadBucket grants nothing here, where HeadBucket needs s3:ListBucket. ${REWRITE}.`,
+  ),
+  currentVersion: note(
+    'An Allow of s3:GetObjectVersion also grants s3:GetObject. In a bucket policy, MinIO does that only since September 2023. Review the policy if the source is older.',
+  ),
   questionMark: note(
     'A ? in a resource or a prefix matches one character here, and one byte at MinIO. Review the policy if keys have characters outside ASCII.',
   ),

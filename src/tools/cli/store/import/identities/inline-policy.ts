@@ -9,7 +9,7 @@ import { POLICY_VALUES_MAX } from '../../../../../base/core/limits.ts';
 import { getOrCreate } from '../../../../../base/core/maps.ts';
 import { IMPORTED_POLICY_BYTES_MAX } from '../../../../../contracts/accounts.ts';
 import { ActionRules, type Clause, type PolicyLayers } from './action-rules.ts';
-import { grantsOf, withConditions, type Grant } from './action-table.ts';
+import { grantsOf, listLostHeadBucket, withConditions, type Grant } from './action-table.ts';
 import { DIFFERENCES, type ListDifference } from './differences.ts';
 import { S3_PREFIX } from './resolve-statements.ts';
 import { Effort, TooComplex } from './resource-patterns.ts';
@@ -43,6 +43,7 @@ export function inlinePolicyOf(layers: PolicyLayers, list: ListDifference, effor
   );
   if (REPLICATION_ACTIONS.some((name) => rules.of(name, 'object').allows.length > 0))
     list(DIFFERENCES.replication);
+  listLostHeadBucket(rules, list);
   if (statements.length === 0) list(DIFFERENCES.noRights);
   const Statement = statements.length === 0 ? [NO_STATEMENT] : statements;
   const text = JSON.stringify({ Version: VERSION_WITH_VARIABLES, Statement });
