@@ -72,7 +72,10 @@ export const importedPolicies: Dimension = async (comparison, chance) => {
     const policy = await filled.drawPolicy();
     const { value, leftOut = '' } = anonymousPolicyOf(policy, filled.bucket);
     expect([policy, (await setPolicy(comparison.here, filled.bucket, value)).body]).toEqual([policy, '']);
-    const mayLose = (kind) => leftOut.includes('does not mean the same') || MAY_BE_LOST.test(kind);
+    const mayLose = (kind) =>
+      leftOut.includes('does not mean the same') ||
+      MAY_BE_LOST.test(kind) ||
+      (kind.trim() === 'HEAD' && leftOut.includes('s3:HeadBucket'));
     allowed += await filled.compare({ policy, mayLose });
   }
   expect(allowed).toBeGreaterThan(0);

@@ -58,6 +58,7 @@ test.each([
   ['ExistingObjectTag', [{ ...READ, Condition: { StringEquals: { 's3:ExistingObjectTag/a': ['b'] } } }]],
   ['behind a proxy', [allow('GetObject', 'b/*', { IpAddress: { 'aws:SourceIp': ['10.0.0.0/8'] } })]],
   ['September 2023', [allow('GetObjectVersion', 'b/*')]],
+  ['refuses HeadBucket', [ALL, deny('ListBucket', 'b')]],
   ['one byte', [allow('GetObject', 'b/?')]],
   ['too large', Array.from({ length: 40 }, (_, at) => allow('*', 'b*', referer('StringEquals', `${at}`)))],
 ])('lists what it cannot keep: %s', (words, statements) => {

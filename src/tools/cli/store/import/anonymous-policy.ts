@@ -31,7 +31,13 @@ const CALLER = { userName: '', type: 'Anonymous', groups: [] } as const;
 const TITLE = 'the policy';
 /** The principals that match the empty name at MinIO. */
 const ANONYMOUS_PRINCIPAL = /^\**(\?|$)/;
-const MAY_WIDEN = [DIFFERENCES.questionMark, DIFFERENCES.sourceIp, DIFFERENCES.currentVersion];
+/** The notes that are listed beside the losses. */
+const LISTED_NOTES = [
+  DIFFERENCES.questionMark,
+  DIFFERENCES.sourceIp,
+  DIFFERENCES.currentVersion,
+  DIFFERENCES.deniedHeadBucket,
+];
 const NAMES_USERS = 'Its statements for named users have no effect at MinIO, and were left out.';
 const TOO_LARGE = 'its translation is too large; write a shorter policy here';
 
@@ -40,7 +46,7 @@ export function anonymousPolicyOf(text: string, bucket: string): PortablePolicy 
   const written = statementsOf(text);
   const listed = new Set(written.some((one) => isForAnonymous(one) === false) ? [NAMES_USERS] : []);
   const list: ListDifference = (difference) => {
-    if (difference.isLoss || MAY_WIDEN.includes(difference)) listed.add(difference.message);
+    if (difference.isLoss || LISTED_NOTES.includes(difference)) listed.add(difference.message);
   };
   const resolved = written
     .filter((one) => isForAnonymous(one) ?? unknownPartsOf(one, list).remainsWithout(['its principal']))

@@ -112,6 +112,10 @@ function ofCors(rules: ActionRules, list: ListDifference): Grant {
 /** Since September 2025, MinIO also answers HeadBucket to a caller who has only the action of that name. */
 export function listLostHeadBucket(rules: ActionRules, list: ListDifference): void {
   if (!rules.alsoAllows('ListBucket', 'HeadBucket', 'bucket')) list(DIFFERENCES.headBucket);
+  const [head, listing] = [rules.of('HeadBucket', 'bucket'), rules.of('ListBucket', 'bucket')];
+  const ofHead = new Set(head.denies.map((clause) => JSON.stringify(clause)));
+  if (head.allows.length > 0 && listing.denies.some((clause) => !ofHead.has(JSON.stringify(clause))))
+    list(DIFFERENCES.deniedHeadBucket);
 }
 
 /**

@@ -53,6 +53,9 @@ export const DIFFERENCES = {
   headBucket: loss(
     `An Allow of s3:HeadBucket grants nothing here, where HeadBucket needs s3:ListBucket. ${REWRITE}.`,
   ),
+  deniedHeadBucket: note(
+    'A Deny of s3:ListBucket also refuses HeadBucket here. Since September 2025, MinIO allows that request through s3:HeadBucket. Review the policy if an application checks that its bucket exists.',
+  ),
   currentVersion: note(
     'An Allow of s3:GetObjectVersion also grants s3:GetObject. In a bucket policy, MinIO does that only since September 2023. Review the policy if the source is older.',
   ),
