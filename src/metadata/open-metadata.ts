@@ -15,6 +15,7 @@ import {
   METADATA_RETRY_TIMEOUT_MS,
   STREAM_MESSAGES_DEFAULT,
 } from '../base/core/limits.ts';
+import { messageOf } from '../base/core/errors.ts';
 import { systemFiles, type SpaceStat } from '../base/platform/files.ts';
 import type { Logger } from '../base/platform/log.ts';
 import type { Metrics } from '../base/platform/metrics.ts';
@@ -41,6 +42,7 @@ import { ServerDisks, type ServerDisksOptions } from './space/server-disks.ts';
 import { StreamTruncation, type TruncationOptions } from './space/stream-truncation.ts';
 import { StreamMetadata, type Durability, type PlaneParts } from './stream-metadata.ts';
 import { METADATA_STREAM, REPAIR_STREAM, repairSubject } from './subjects.ts';
+import { markAsReplaced } from './view/set-aside-views.ts';
 import type { ViewDirectoryOptions } from './view/view-directory.ts';
 import { ViewMaintenance, type ViewMaintenanceParts } from './view/view-maintenance.ts';
 import type { RecordKind } from './records/record-kind.ts';
@@ -181,6 +183,10 @@ async function completeView(
   const { plane } = parts;
   try {
     await (temporary?.fillAndInstall(parts) ?? reportUntilComplete(options, plane));
+    if (parts.trust.fenced) return;
+    await markAsReplaced(options.directory).catch((error: unknown) => {
+      options.logger.warn('Cannot rename the replaced metadata views', { reason: messageOf(error) });
+    });
   } catch (error) {
     await plane.close();
     throw error;

@@ -27,13 +27,26 @@ export async function repairUnusedPages(files: Files, path: string): Promise<num
     await file.datasync();
     let written = 0;
     for (const [position, page] of contents) {
-      // A node that has started during an inspection has repaired the page, and may be using it.
+      // The error may have passed, or a node that no lock excludes may have begun to use the page.
       if (await reader.isReadable(Buffer.alloc(PAGE_BYTES), position)) continue;
       await file.pwrite(page, position);
       written += 1;
     }
     await file.datasync();
     return written;
+  } finally {
+    await file.close();
+  }
+}
+
+/** Whether the file has unreadable pages, and `repairUnusedPages` would write all of them. Only reads. */
+export async function isRepairable(files: Files, path: string): Promise<boolean> {
+  const file = await files.open(path, 'read');
+  try {
+    return (await replacementPages(new PageReader(files, path, file), await file.sizeBytes())).size > 0;
+  } catch (error) {
+    if (!isDeviceError(error)) throw error;
+    return false;
   } finally {
     await file.close();
   }

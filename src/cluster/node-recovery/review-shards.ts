@@ -101,6 +101,6 @@ async function* markedShards(
 
 /** The view has passed its check in another process. */
 async function withView<T>({ directory, runtime }: Review, work: (view: View) => Promise<T>): Promise<T> {
-  const view = await View.open({ ...runtime, directory: directory.view, isInspection: true });
+  const view = await View.open({ ...runtime, directory: directory.view, isInspection: true, isDryRun: true });
   return work(view).finally(() => view.close());
 }

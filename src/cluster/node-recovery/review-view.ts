@@ -1,21 +1,26 @@
 // Decides which view a stopped node starts with: its own, that of a metadata mirror, or none.
 //
-// Invariant: a usable view is moved aside only on the operator's word, for a mirror that goes further, or
-// while another node serves.
+// Invariants:
+//   1. A usable view is moved aside only on the operator's word, for a mirror that goes further, or while
+//      another node serves.
+//   2. A view that the disk cannot read stays in the directory of the view in all other cases. The next start
+//      and a later recovery try it again (metadata/view/set-aside-views.ts).
 
-import { copyFile, rename, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { copyFile, link, rename, rm } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
+import { makePrivateDirectory } from '../../base/platform/atomic-file.ts';
 import { pathExists } from '../../base/platform/if-exists.ts';
 import { latestFirst } from '../../metadata/recovery/history-order.ts';
 import { viewOriginOf } from '../../metadata/recovery/stream-succession.ts';
+import { skippedName } from '../../metadata/view/set-aside-views.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
 import { MIRROR_FILE } from '../disks/mirror/mirror-format.ts';
 import { inspectMirror, restoreMirror, type MirrorSummary } from '../disks/mirror/restore-mirror.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import type { StreamFacts } from './recovery-rules.ts';
 import type { ReviewedDisks } from './review-disks.ts';
-import type { FoundView, Review } from './review.ts';
+import { refusal, type FoundView, type Review } from './review.ts';
 
 export interface ReviewedView {
   readonly source: 'view' | 'mirror' | undefined;
@@ -60,25 +65,28 @@ function chooseLocally(
   view: FoundView | undefined,
   mirror: FoundMirror | undefined,
 ): ReviewedView {
-  const isUsable = view !== undefined && view.unusable === undefined;
-  if (view?.isUnreadable === true)
-    review.losses.push(
-      'the changes that only the unreadable view has. If the error of the disk may pass, start the node instead: it tries the view again by itself',
-    );
-  if (
-    mirror !== undefined &&
-    (!isUsable || (!mirror.isHeld && isBetter(mirror, view, review.runtime.clock.nowMs())))
-  ) {
-    planMirror(review, mirror);
-    return { source: 'mirror', isDamaged: false };
-  }
-  if (!isUsable) {
-    if (view !== undefined) planAside(review);
-    return NONE;
-  }
+  if (view === undefined || view.unusable !== undefined) return replaceUnusable(review, view, mirror);
+  if (mirror !== undefined && !mirror.isHeld && isBetter(mirror, view, review.runtime.clock.nowMs()))
+    return planMirror(review, mirror, undefined);
   if (mirror !== undefined) planUnusedMirror(review, view, mirror);
   if (view.damage !== undefined) review.losses.push(corruptRecordsText(mirror !== undefined));
   return { source: 'view', isDamaged: view.damage !== undefined };
+}
+
+function replaceUnusable(
+  review: Review,
+  view: FoundView | undefined,
+  mirror: FoundMirror | undefined,
+): ReviewedView {
+  const unreadable = view?.unreadable?.path;
+  if (unreadable !== undefined)
+    review.losses.push(
+      'the changes that only the unreadable view has, unless the next start can read it. Otherwise revoked access keys may work again. If the error of the disk may pass, start the node without a recovery: it keeps trying the view',
+    );
+  if (mirror !== undefined) return planMirror(review, mirror, unreadable);
+  if (unreadable !== undefined) planWithout(review, unreadable);
+  else if (view !== undefined) planAside(review);
+  return NONE;
 }
 
 /** A start cannot write the mirror of a damaged view again, so the view may be ahead of an intact mirror. */
@@ -92,6 +100,7 @@ async function ownView({ directory, options, checks, found }: Review): Promise<F
   if (options.rebuilds || options.replacesView)
     return { stream: '', applied: 0, fence: '', unusable: 'it is given up' };
   const view = await checks.view(directory.view);
+  requireChecked(view);
   const { stream, applied, fence, damage } = view;
   if (applied === 0 && damage === undefined) return undefined;
   const flaws = [damage && `damaged: ${damage}`, fence && `fenced: ${fence}`].filter(Boolean);
@@ -101,6 +110,15 @@ async function ownView({ directory, options, checks, found }: Review): Promise<F
   if (view.setAsideAs !== undefined)
     found.push(`that view was moved aside as ${view.setAsideAs}, and the next start takes it back`);
   return view;
+}
+
+/** A plan writes no page, and must not call a view lost that `--apply` would use. */
+function requireChecked({ unreadable }: FoundView): void {
+  if (unreadable?.isRepairable !== true) return;
+  throw refusal(
+    `the disk cannot read a page of ${unreadable.path} that holds no data, so a plan cannot check that view`,
+    'Start the node, which writes that page again and may need no recovery. With --apply, this command also writes the page, and then checks the view',
+  );
 }
 
 function besideServingNodes(review: Review, view: FoundView | undefined, stream: StreamFacts): ReviewedView {
@@ -119,6 +137,36 @@ function besideServingNodes(review: Review, view: FoundView | undefined, stream:
 
 function planAside({ directory, runtime, steps }: Review): void {
   steps.push({ text: `move ${directory.view} aside`, run: () => moveAside(directory.view, runtime.clock) });
+}
+
+function planWithout(review: Review, unreadable: string): void {
+  const { directory, steps } = review;
+  const run = async (): Promise<void> => {
+    const made = join(directory.metadata, 'view.empty');
+    await rm(made, { recursive: true, force: true });
+    await makePrivateDirectory(made);
+    await replaceDirectory(review, made, unreadable);
+  };
+  steps.push({ text: `move ${directory.view} aside, and keep the unreadable file for another try`, run });
+}
+
+/** Puts `made` in the place of the directory of the view, and moves the `unreadable` file into it. */
+async function replaceDirectory(
+  { directory, runtime: { clock } }: Review,
+  made: string,
+  unreadable: string | undefined,
+): Promise<void> {
+  if (unreadable !== undefined) {
+    await link(unreadable, join(made, skippedName(clock.nowMs())));
+    await systemFiles.syncDirectory(made);
+  }
+  const aside = pathExists(directory.view) ? await moveAside(directory.view, clock) : undefined;
+  await rename(made, directory.view);
+  await systemFiles.syncDirectory(directory.metadata);
+  if (unreadable === undefined || aside === undefined) return;
+  // The file may become the node's view again, which nothing may open under a second name.
+  await rm(join(aside, basename(unreadable)));
+  await systemFiles.syncDirectory(aside);
 }
 
 async function bestMirror(
@@ -185,7 +233,7 @@ function planUnusedMirror({ losses, steps }: Review, view: FoundView, mirror: Fo
   steps.push({ text: `keep a copy of that mirror as ${aside}`, run: () => copyFile(file, aside) });
 }
 
-function planMirror(review: Review, mirror: FoundMirror): void {
+function planMirror(review: Review, mirror: FoundMirror, unreadable: string | undefined): ReviewedView {
   const { directory, keys, runtime } = review;
   review.losses.push(
     `the changes after ${new Date(mirror.writtenMs).toISOString()} other than uploads and appends, unless the stream or another node has them. Multipart uploads that were completed since then are open again, unless you add --complete-uploads`,
@@ -195,12 +243,11 @@ function planMirror(review: Review, mirror: FoundMirror): void {
     await rm(made, { recursive: true, force: true });
     const place = { directory: made, clock: runtime.clock, logger: runtime.logger };
     await restoreMirror({ ...place, diskPath: mirror.path, clusterKey: keys.clusterKey });
-    if (pathExists(directory.view)) await moveAside(directory.view, runtime.clock);
-    await rename(made, directory.view);
-    await systemFiles.syncDirectory(directory.metadata);
+    await replaceDirectory(review, made, unreadable);
   };
   review.steps.push({
     text: `restore the view from the mirror on ${mirror.path}, and move any other aside`,
     run,
   });
+  return { source: 'mirror', isDamaged: false };
 }

@@ -27,8 +27,8 @@ export interface FoundView {
   readonly continues?: string | undefined;
   readonly damage?: string | undefined;
   readonly unusable?: string | undefined;
-  /** The disk has reported an error, which may pass. */
-  readonly isUnreadable?: true | undefined;
+  /** The disk has reported an error, which may pass (`UnreadableViewError`). */
+  readonly unreadable?: { readonly path: string; readonly isRepairable: boolean } | undefined;
   /** The file of a view that was moved aside and never replaced. The next start takes it back. */
   readonly setAsideAs?: string | undefined;
 }

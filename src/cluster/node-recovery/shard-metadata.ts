@@ -311,7 +311,7 @@ async function recordFilesOf({ directory }: StoppedNode): Promise<readonly strin
 async function refuseKnownView({ id, directory }: StoppedNode): Promise<void> {
   if (!pathExists(directory.view)) return;
   const logger = createLogger('warn', { node: id });
-  const view = await View.open({ directory: directory.view, clock: systemClock, logger });
+  const view = await View.open({ directory: directory.view, clock: systemClock, logger, isInspection: true });
   const { stream, position } = view;
   await view.close();
   if (stream === '' && position.applied === 0) return;

@@ -10,13 +10,12 @@
 //      that the file passes the same checks as at any other start.
 //   3. No new cluster is created beside the file.
 
-import { dirname, join } from 'node:path';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { settled } from '../../base/platform/task.ts';
 import type { StreamTrust } from '../log/stream-trust.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
-import { canBeOpened, UNREADABLE_REMEDY, VIEW_FILE } from '../view/view-file.ts';
+import { canBeOpened, UNREADABLE_REMEDY } from '../view/view-file.ts';
 import type { OpeningFailure } from '../view/view-opening.ts';
 import type { View } from '../view/view.ts';
 import type { RollbackPlan } from './rollback-check.ts';
@@ -43,14 +42,14 @@ export class TemporaryView {
   readonly #watching: Promise<void> | undefined;
   #readable: ViewReadableAgain | undefined;
 
-  constructor(view: View, { problem, isReadError }: OpeningFailure, options: StartOptions) {
+  constructor(view: View, { problem, readError }: OpeningFailure, options: StartOptions) {
     this.#view = view;
     this.#problem = problem;
     this.#options = options;
     options.logger.error('The metadata view cannot be opened. It stays until a verified view replaces it.', {
       reason: problem,
     });
-    this.#watching = isReadError ? this.#watch(join(dirname(view.path), VIEW_FILE)) : undefined;
+    this.#watching = readError && this.#watch(readError.path);
   }
 
   /** The options with which the node opens the streams. */

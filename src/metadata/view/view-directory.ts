@@ -14,9 +14,15 @@ import { systemFiles } from '../../base/platform/files.ts';
 import { ALWAYS_READ_BYTES } from '../../base/platform/mapped-file.ts';
 import { spaceAccountsOf, type SpaceAccount } from '../../base/platform/space-account.ts';
 import { convertView, legacyStateOf } from './legacy-view.ts';
-import { canBeOpened, UnreadableViewError, VIEW_FILE, VIEW_VERSION } from './view-file.ts';
+import {
+  canBeOpened,
+  type UnreadableViewError,
+  VIEW_FILE,
+  VIEW_VERSION,
+  type FileCheck,
+} from './view-file.ts';
 import { tryToOpen, type Opening, type OpeningFailure } from './view-opening.ts';
-import { isSetAside, returnableView, setAsideName } from './set-aside-views.ts';
+import { mayReturn, returnableView, setAsideName, type ViewExtent } from './set-aside-views.ts';
 import { isViewCorruption, ViewCorruptionError } from '../rows/view-rows.ts';
 import { BLANK_STATE, type ViewState } from '../rows/view-state.ts';
 import { ViewStore } from '../rows/view-store.ts';
@@ -47,6 +53,8 @@ export interface ViewDirectoryOptions extends Pick<Runtime, 'clock' | 'logger' |
   readonly findReplacement?: (place: ViewDirectoryOptions) => Promise<Replacement>;
   /** A view that was set aside is then opened under its present name. Default false. */
   readonly isInspection?: boolean;
+  /** No unreadable page is then written again. Default false. */
+  readonly isDryRun?: boolean;
 }
 
 export interface OpenedView {
@@ -92,19 +100,31 @@ export async function openViewStore(place: ViewDirectoryOptions): Promise<Opened
     );
   }
   const current = await convertAndOpen(place, names);
-  const isEmpty = current instanceof ViewStore ? current.state.position.applied === 0 : current === undefined;
-  if (!isEmpty || !names.some(isSetAside)) return orReplacement(place, join(directory, VIEW_FILE), current);
-  if (!(current instanceof ViewStore)) return openInsteadOfEmpty(place, '');
-  await current.close();
-  return openInsteadOfEmpty(place, current.state.stream);
+  const extent = extentOf(current);
+  if (extent === undefined || !names.some((name) => mayReturn(name, extent)))
+    return orReplacement(place, join(directory, VIEW_FILE), current);
+  if (current instanceof ViewStore) await current.close();
+  return openFurthest(place, extent);
 }
 
-/** Prefers a view that was moved aside to the empty one, which follows `stream` or none. */
-async function openInsteadOfEmpty(place: ViewDirectoryOptions, stream: string): Promise<OpenedView> {
+/** Undefined for a file that cannot be opened. */
+function extentOf(opening: Opening): ViewExtent | undefined {
+  if (opening === undefined) return { stream: '', applied: 0 };
+  if (!(opening instanceof ViewStore)) return undefined;
+  return { stream: opening.state.stream, applied: opening.state.position.applied };
+}
+
+function checkOf({ logger, isDryRun = false }: ViewDirectoryOptions): FileCheck {
+  return { logger, isDryRun };
+}
+
+/** Prefers a view that was moved aside and never replaced, if it goes further than the `current` one. */
+async function openFurthest(place: ViewDirectoryOptions, current: ViewExtent): Promise<OpenedView> {
   const path = join(place.directory, VIEW_FILE);
-  const aside = await returnableView(place.directory, stream);
+  const aside = await returnableView(place, current, checkOf(place));
   if (aside !== undefined) {
-    if (place.isInspection === true) return orReplacement(place, aside, await tryToOpen(aside));
+    if (place.isInspection === true)
+      return orReplacement(place, aside, await tryToOpen(aside, checkOf(place)));
     await moveInto(place, aside, path);
     place.logger.warn('Took back a metadata view that was moved aside and never replaced', { aside });
   }
@@ -121,7 +141,7 @@ async function orReplacement(
     await install(place, async (made) => (await ViewStore.create(made, BLANK_STATE)).close());
     return { store: await ViewStore.open(path), path };
   }
-  if (opening.isReadError && (await replaceUnreadable(place, opening.problem)))
+  if (opening.readError !== undefined && (await replaceUnreadable(place, opening.readError)))
     return { store: await ViewStore.open(path), path };
   const temporary = temporaryPath(place);
   return { store: await ViewStore.create(temporary, BLANK_STATE), path: temporary, failure: opening };
@@ -162,23 +182,23 @@ export async function keepReplaced({ directory, logger }: ViewDirectoryOptions):
 
 function openCurrent(place: ViewDirectoryOptions): Promise<Opening> {
   const readBytesMax = place.followsCleanStop === true ? ALWAYS_READ_BYTES : Infinity;
-  return tryToOpen(join(place.directory, VIEW_FILE), { readBytesMax, logger: place.logger });
+  return tryToOpen(join(place.directory, VIEW_FILE), { ...checkOf(place), readBytesMax });
 }
 
 /**
  * False if a temporary view has to be filled first. The view stays until its replacement is complete, so the
  * start after a crash tries again.
  */
-async function replaceUnreadable(place: ViewDirectoryOptions, problem: string): Promise<boolean> {
+async function replaceUnreadable(place: ViewDirectoryOptions, error: UnreadableViewError): Promise<boolean> {
   const { clock, logger, spaceAccounts, findReplacement } = place;
-  if (findReplacement === undefined) throw new UnreadableViewError(problem);
+  if (findReplacement === undefined) throw error;
   const directory = join(place.directory, RESTORED_DIRECTORY);
   await rm(directory, { recursive: true, force: true });
   try {
     const replacement = await findReplacement({ directory, clock, logger, spaceAccounts });
-    if (replacement === 'none') throw new UnreadableViewError(problem);
+    if (replacement === 'none') throw error;
     if (replacement === 'empty') return false;
-    await installReplacement(place, join(directory, VIEW_FILE), problem);
+    await installReplacement(place, join(directory, VIEW_FILE), error.problem);
     await systemFiles.syncDirectory(place.directory);
     return true;
   } finally {
@@ -191,7 +211,7 @@ async function convertAndOpen(place: ViewDirectoryOptions, names: readonly strin
   let current = await openCurrent(place);
   for (const name of EARLIER_FILES.filter((earlier) => names.includes(earlier))) {
     if (current instanceof ViewStore) await current.close();
-    else if (current?.isReadError === true) break;
+    else if (current?.readError !== undefined) break;
     await takeEarlier(place, name, current);
     current = await openCurrent(place);
   }
@@ -235,7 +255,7 @@ async function openEarlier(
   readonly convert: () => Promise<void>;
 }> {
   const path = join(place.directory, name);
-  if (!(await canBeOpened(path))) throw new ViewCorruptionError('The file');
+  if (!(await canBeOpened(path, checkOf(place)))) throw new ViewCorruptionError('The file');
   // The file is renamed before `ViewStore.open` upgrades it, so no earlier version opens the result.
   if (name === FORMAT_9_FILE)
     return {

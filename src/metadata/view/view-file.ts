@@ -10,7 +10,7 @@ import { VIEW_RESERVE_BYTES } from '../../base/core/limits.ts';
 import { systemFiles, type OpenFile } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { declaredFileBytes, readMetaPages } from '../../base/platform/lmdb-meta-pages.ts';
-import { repairUnusedPages } from '../../base/platform/lmdb-repair.ts';
+import { isRepairable, repairUnusedPages } from '../../base/platform/lmdb-repair.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { readMappedFile } from '../../base/platform/mapped-file.ts';
 import { VIEW_PAGE_BYTES } from '../rows/view-tables.ts';
@@ -34,11 +34,18 @@ export const UNREADABLE_REMEDY =
 
 /** The view has a bad sector, or its disk has a fault that may pass. That is no evidence of corruption. */
 export class UnreadableViewError extends PredastoreError {
+  readonly path: string;
   readonly problem: string;
+  /** The unreadable pages hold no data, and only a dry run has kept them from being written again. */
+  readonly isRepairable: boolean;
 
-  constructor(problem: string, cause?: unknown) {
+  constructor(path: string, cause: unknown, isRepairable: boolean) {
+    const what = isRepairable ? `a page of ${path} that holds no data` : path;
+    const problem = `the disk cannot read ${what} (${messageOf(cause)})`;
     super('metadata-unavailable', `${problem}. ${UNREADABLE_REMEDY}.`, cause);
+    this.path = path;
     this.problem = problem;
+    this.isRepairable = isRepairable;
   }
 }
 
@@ -47,6 +54,8 @@ export interface FileCheck {
   readonly readBytesMax?: number;
   /** Reports repairs. */
   readonly logger?: Logger;
+  /** No unreadable page is then written again. Default false. */
+  readonly isDryRun?: boolean;
 }
 
 /**
@@ -57,7 +66,7 @@ export interface FileCheck {
  */
 export async function canBeOpened(
   path: string,
-  { readBytesMax = Infinity, logger }: FileCheck = {},
+  { readBytesMax = Infinity, logger, isDryRun = false }: FileCheck = {},
 ): Promise<boolean> {
   // Other errors, such as a lack of descriptors or permissions, are no evidence against the file.
   const file = await ifExists(systemFiles.open(path, 'read'));
@@ -66,13 +75,13 @@ export async function canBeOpened(
     return await checkFile(file, path, { readBytesMax, skipsFreePages: false }).catch(
       async (error: unknown) => {
         if (!isDeviceError(error)) throw error;
-        await repair(path, logger);
+        if (!isDryRun) await repair(path, logger);
         return checkFile(file, path, { readBytesMax, skipsFreePages: true });
       },
     );
   } catch (error) {
     if (!isDeviceError(error)) throw error;
-    throw new UnreadableViewError(`the disk cannot read ${path} (${messageOf(error)})`, error);
+    throw new UnreadableViewError(path, error, isDryRun && (await isRepairable(systemFiles, path)));
   } finally {
     await file.close();
   }

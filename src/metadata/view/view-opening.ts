@@ -9,8 +9,8 @@ import { canBeOpened, UnreadableViewError, type FileCheck } from './view-file.ts
 /** Why the file of a view cannot be opened. */
 export interface OpeningFailure {
   readonly problem: string;
-  /** The disk has reported an error. Otherwise the bytes that it returned are corrupt. */
-  readonly isReadError: boolean;
+  /** Present if the disk has reported an error. Otherwise the bytes that it returned are corrupt. */
+  readonly readError?: UnreadableViewError;
 }
 
 /** The open view, why it cannot be opened, or undefined if there is no file. */
@@ -22,9 +22,9 @@ export async function tryToOpen(path: string, check: FileCheck = {}): Promise<Op
     if (!(await canBeOpened(path, check))) throw new ViewCorruptionError('The file');
     return await ViewStore.open(path);
   } catch (error) {
-    if (error instanceof UnreadableViewError) return { problem: error.problem, isReadError: true };
+    if (error instanceof UnreadableViewError) return { problem: error.problem, readError: error };
     // A full disk or a lack of file descriptors says nothing against the file.
     if (!isViewCorruption(error)) throw error;
-    return { problem: `${path} cannot be opened (${messageOf(error)})`, isReadError: false };
+    return { problem: `${path} cannot be opened (${messageOf(error)})` };
   }
 }

@@ -478,7 +478,11 @@ test('a deleted key is erased from every file of every node, including a node th
   await cluster.powerOff(3);
   const third = (name) => join(cluster.directory, 'node-3', name);
   await mkdir(third('view.aside-1'));
-  for (const name of ['view/replaced.lmdb', 'view.aside-1/view-10.lmdb', 'view/damaged-1-view-10.lmdb'])
+  for (const name of [
+    'view/replaced.lmdb',
+    'view.aside-1/view-10.lmdb',
+    'view/damaged-1-replaced-view-10.lmdb',
+  ])
     await cp(third('view/view-10.lmdb'), third(name));
   const places = [/KV_s3\/msgs/, /view-10/, /metadata-.*\.copy$/, /kms-keys/];
   const before = await filesWith(secrets);
@@ -500,10 +504,10 @@ test('a deleted key is erased from every file of every node, including a node th
   await until(async () => {
     await systemClock.sleep(1_000);
     const pending = await Promise.all([1, 2, 3].map(pendingOn));
-    return pending.flat().length === 1 && pending[2][0].includes('damaged-1-view-10.lmdb');
+    return pending.flat().length === 1 && pending[2][0].includes('damaged-1-replaced-view-10.lmdb');
   }, 200_000);
-  expect(await filesWith(secrets)).toEqual(['node-3/view/damaged-1-view-10.lmdb']);
-  await rm(third('view/damaged-1-view-10.lmdb'));
+  expect(await filesWith(secrets)).toEqual(['node-3/view/damaged-1-replaced-view-10.lmdb']);
+  await rm(third('view/damaged-1-replaced-view-10.lmdb'));
   await until(async () => (await pendingOn(3)).length === 0);
   expect((await cluster.predastore('kms', 'list')).text).toContain('Erased: no storage node');
 

@@ -1,11 +1,14 @@
 // A node of a cluster whose disk cannot read its view gives that view up only for a complete one.
 
-import { readdirSync, statSync } from 'node:fs';
+import { copyFileSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { nodeId } from '../../../src/base/core/ids.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 import { ViewReadableAgain } from '../../../src/metadata/recovery/view-readable-again.ts';
 import { VIEW_FILE } from '../../../src/metadata/view/view-file.ts';
+import { View } from '../../../src/metadata/view/view.ts';
 import { BadSectors, lastTransactionsOf } from '../../support/bad-sectors.ts';
 import { keysOf, MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
@@ -97,6 +100,26 @@ test.each([
   one = await open(1, one.directory);
   expect(await earlyKeysOf(one)).toEqual(['early']);
   expect(filesOf(one)).toEqual([expect.stringMatching(/^damaged-/), VIEW_FILE]);
+});
+
+test.each([
+  ['this release', () => stopWithBadSector(one)],
+  [
+    'release 0.8.0',
+    async () => {
+      await one.plane.blobs.catchUp();
+      await planes.close(one);
+      copyFileSync(join(one.directory, VIEW_FILE), join(one.directory, `damaged-1-${VIEW_FILE}`));
+    },
+  ],
+])('a view that %s has replaced never returns', async (_, leaveOldView) => {
+  await leaveOldView();
+  await planes.close(await open(1, one.directory));
+  sectors.heal();
+  rmSync(join(one.directory, VIEW_FILE));
+  const view = await View.open({ directory: one.directory, clock: systemClock, logger: silentLogger });
+  await view.close();
+  expect([view.position.applied, filesOf(one)]).toEqual([0, [expect.stringMatching(/^damaged-/), VIEW_FILE]]);
 });
 
 test('a node without a view says that it waits for that of another node', async () => {

@@ -135,7 +135,7 @@ test('an unreadable free page does not stop a start on a disk that refuses to re
 test('an inspection calls a view with an unreadable free page intact', async () => {
   sectors.cachedPages = 16;
   sectors.fail(path, lastTransactionsOf(path).before.root);
-  const { applied, damage, unusable } = await inspectView(place.directory, silentLogger);
+  const { applied, damage, unusable } = await inspectView(place.directory, silentLogger, { isDryRun: false });
   expect([applied, damage, unusable]).toEqual([4, undefined, undefined]);
 });
 

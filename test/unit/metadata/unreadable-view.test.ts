@@ -68,7 +68,7 @@ describe.each([
     await advance(3);
     expect([view.openingFailure.problem, view.isDurable]).toEqual([expect.stringContaining(path), false]);
     await view.close();
-    expect((await inspectView(place.directory, silentLogger)).unusable).toContain(path);
+    expect((await inspectView(place.directory, silentLogger, { isDryRun: true })).unusable).toContain(path);
     expect(names()).toEqual([FILE]);
     sectors.heal();
     writeFileSync(path, intact);
@@ -92,7 +92,9 @@ describe.each([
 test('a view without a replacement stays, also when it is inspected', async () => {
   failRoot();
   await expect(View.open(place)).rejects.toThrow(/cannot read .*view-10.lmdb.*predastore recover/);
-  expect(await inspectView(place.directory, silentLogger)).toMatchObject({ isUnreadable: true });
+  expect(await inspectView(place.directory, silentLogger, { isDryRun: true })).toMatchObject({
+    unreadable: { path },
+  });
   expect(names()).toEqual([FILE]);
 });
 
@@ -145,7 +147,7 @@ describe('a view that release 0.8.0 has moved aside for an empty one', () => {
 
   test('is reported by an inspection, which renames nothing', async () => {
     await moveAside(1);
-    const report = await inspectView(place.directory, silentLogger);
+    const report = await inspectView(place.directory, silentLogger, { isDryRun: true });
     expect([report.applied, report.setAsideAs, report.unusable]).toEqual([7, asideAt(1), undefined]);
     expect(names()).toEqual([DAMAGED, FILE]);
   });
@@ -162,7 +164,7 @@ describe('a view that release 0.8.0 has moved aside for an empty one', () => {
     await moveAside(1);
     failRoot(asideAt(1));
     view = await openInCluster();
-    expect(view.openingFailure.isReadError).toBe(true);
+    expect(view.openingFailure.readError.path).toBe(path);
     await view.close();
     sectors.heal();
     view = await openInCluster();

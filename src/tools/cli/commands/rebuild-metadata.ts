@@ -61,7 +61,7 @@ async function viewsOf(
     say(`node ${node.id}  ${describeCopies(await copiesOf([node]), systemClock.nowMs())}`);
   const views = [];
   for (const node of nodes.filter(({ directory }) => existsSync(directory.view))) {
-    const view = await reportView(node.directory, node.id);
+    const view = await reportView(node.directory, node.id, { isDryRun: flags.apply !== true });
     if (isText) say(`node ${node.id}  ${describeView(view)}`);
     views.push({ ...node, view });
   }

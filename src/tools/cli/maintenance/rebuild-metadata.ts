@@ -40,10 +40,12 @@ export async function rebuildMetadata(
   const copies = await copiesOf([{ id: node.id, directory }]);
   const known = describeCopies(copies, systemClock.nowMs());
   if (flags.json !== true) printLines(process.stdout, [known]);
-  const report = await reportView(directory, node.id);
-  if (report.unusable !== undefined)
-    throw misuse(`${describeView(report)}. Try another node, or use --from-copies.`);
   const isApplied = flags.apply === true;
+  const report = await reportView(directory, node.id, { isDryRun: !isApplied });
+  if (report.unusable !== undefined) {
+    const isRepairable = report.unreadable?.isRepairable === true;
+    throw misuse(`${describeView(report)}.${isRepairable ? '' : ' Try another node, or use --from-copies.'}`);
+  }
   if (isApplied) await markForRestoring(directory);
   const lines = [describeView(report), isApplied ? APPLIED : DRY_RUN];
   printLines(process.stdout, flags.json === true ? [JSON.stringify(report)] : lines);

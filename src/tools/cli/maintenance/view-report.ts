@@ -31,24 +31,38 @@ export interface ViewReport {
   readonly damage?: string;
   /** Why nothing can be restored from the view; absent if it can be used. */
   readonly unusable?: string;
-  /** The disk has reported an error, which may pass. */
-  readonly isUnreadable?: true;
+  /** The disk has reported an error, which may pass (`UnreadableViewError`). */
+  readonly unreadable?: { readonly path: string; readonly isRepairable: boolean };
   /** The file of a view that was moved aside and never replaced. The next start takes it back. */
   readonly setAsideAs?: string;
 }
 
-/** Reads and verifies the whole view. Refuses a node that runs. */
-export function reportView(directory: DataDirectory, node: NodeId): Promise<ViewReport> {
-  return whileClaimed(directory, () => inspectView(directory.view, createLogger('warn', { node })));
+/** Only a command that applies its plan writes the unreadable pages without data again. */
+interface InspectionMode {
+  readonly isDryRun: boolean;
 }
 
-export async function inspectView(directory: string, logger: Logger): Promise<ViewReport> {
+/** Reads and verifies the whole view. Refuses a node that runs. */
+export function reportView(
+  directory: DataDirectory,
+  node: NodeId,
+  mode: InspectionMode,
+): Promise<ViewReport> {
+  return whileClaimed(directory, () => inspectView(directory.view, createLogger('warn', { node }), mode));
+}
+
+export async function inspectView(
+  directory: string,
+  logger: Logger,
+  { isDryRun }: InspectionMode,
+): Promise<ViewReport> {
   let view: View;
   try {
-    view = await View.open({ directory, clock: systemClock, logger, isInspection: true });
+    view = await View.open({ directory, clock: systemClock, logger, isInspection: true, isDryRun });
   } catch (error) {
     if (!(error instanceof UnreadableViewError)) throw error;
-    return { ...unusableBecause(error.problem), isUnreadable: true };
+    const { problem, path, isRepairable } = error;
+    return { ...unusableBecause(problem), unreadable: { path, isRepairable } };
   }
   try {
     if (view.openingFailure !== undefined) return unusableBecause(view.openingFailure.problem);
@@ -96,7 +110,10 @@ function kindOf(view: View, { subject, payload }: ViewRecord): string | undefine
   return markIn(payload) === undefined ? 'snapshotObject' : undefined;
 }
 
-export function describeView({ stream, applied, fence, records, damage, unusable }: ViewReport): string {
+export function describeView(report: ViewReport): string {
+  const { stream, applied, fence, records, damage, unusable, unreadable } = report;
+  if (unreadable?.isRepairable === true)
+    return `${unusable}. Start the node or add --apply, either of which writes that page again`;
   if (unusable !== undefined) return `nothing can be restored from this view: ${unusable}`;
   const counts = Object.entries(records).map(([kind, count]) => `${count} ${kind}${count === 1 ? '' : 's'}`);
   const why = fence === '' ? '' : ` The node is fenced: ${fence}.`;

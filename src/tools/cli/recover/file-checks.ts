@@ -12,19 +12,17 @@ import { INDEX_DIRECTORY } from '../../../storage/segments/store-directory.ts';
 
 const CRASHES: readonly string[] = ['SIGSEGV', 'SIGBUS', 'SIGABRT', 'SIGFPE', 'SIGILL', 'SIGTRAP'];
 const CRASHED = 'reading it crashes LMDB';
+const CRASHED_VIEW = { stream: '', applied: 0, fence: '', damage: CRASHED, unusable: CRASHED };
 
-export const childChecks: FileChecks = {
-  view: (directory) =>
-    inChild<FoundView>('--check-view', directory, {
-      stream: '',
-      applied: 0,
-      fence: '',
-      damage: CRASHED,
-      unusable: CRASHED,
-    }),
-  index: async (diskPath) =>
-    (await inChild<IndexCheck>('--check-index', diskPath, { problem: CRASHED })).problem,
-};
+/** With `applies`, the check of a view writes its unreadable pages without data again. */
+export function childChecks(applies: boolean): FileChecks {
+  return {
+    view: (directory) =>
+      inChild<FoundView>([...(applies ? ['--apply'] : []), '--check-view'], directory, CRASHED_VIEW),
+    index: async (diskPath) =>
+      (await inChild<IndexCheck>(['--check-index'], diskPath, { problem: CRASHED })).problem,
+  };
+}
 
 interface IndexCheck {
   readonly problem?: string;
@@ -50,8 +48,8 @@ export async function checkIndex(diskPath: string): Promise<IndexCheck> {
 }
 
 /** The child prints its result as the last line. Any other failure is no evidence against the file. */
-function inChild<T>(option: string, path: string, crashed: T): Promise<T> {
-  const args = [...process.execArgv, process.argv[1] ?? '', 'recover', option, absolute(path)];
+function inChild<T>(options: readonly string[], path: string, crashed: T): Promise<T> {
+  const args = [...process.execArgv, process.argv[1] ?? '', 'recover', ...options, absolute(path)];
   return new Promise<string | undefined>((resolve, reject) => {
     // This process may have become the node's user, who cannot read the working directory of root.
     execFile(process.execPath, args, { cwd: '/' }, (error, stdout, stderr) => {

@@ -56,7 +56,8 @@ const UPLOADS_STAY_OPEN =
 export async function recover(input: Input<typeof RECOVER>): Promise<number> {
   const { flags } = input;
   const { 'check-view': view, 'check-index': disk } = flags;
-  if (view !== undefined) say(JSON.stringify(await inspectView(view, createLogger('warn', {}))));
+  const mode = { isDryRun: flags.apply !== true };
+  if (view !== undefined) say(JSON.stringify(await inspectView(view, createLogger('warn', {}), mode)));
   else if (disk !== undefined) say(JSON.stringify(await checkIndex(disk)));
   else await recoverNodes(await localNodes(input), flags);
   return EXIT.ok;
@@ -79,7 +80,7 @@ async function recoverNodes(nodes: readonly NodeSettings[], flags: Flags): Promi
     const { plans, rebuilt } = await whileUnused(directories, options.disks, async () => {
       const made: RecoveryPlan[] = [];
       for (const node of loaded) {
-        const review = { ...node, options, runtime, checks: childChecks };
+        const review = { ...node, options, runtime, checks: childChecks(applied) };
         made.push(await planRecovery({ ...review, found: [], steps: [], losses: [] }));
       }
       const preview = await previewRebuild(made);
