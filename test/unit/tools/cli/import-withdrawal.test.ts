@@ -80,12 +80,15 @@ async function start(isMinio = false) {
     return found.join(' ');
   };
   /** Resolves with the access while the objects are copied. */
-  world.run = async (atSource, { objects = ONLY_COPIES, meanwhile = atSource, ...more } = {}) => {
+  world.run = async (atSource, { objects = ONLY_COPIES, meanwhile, ...more } = {}) => {
     Object.assign(world, { atSource, failed: [] });
     const settings = new BucketSettings({ ...parts, ...more }, store, Bucket);
     await settings.copyBeforeObjects();
+    if (meanwhile !== undefined) {
+      world.atSource = meanwhile;
+      await settings.followWithdrawals();
+    }
     const during = await world.access();
-    world.atSource = meanwhile;
     await settings.copyAfterObjects(objects);
     return during;
   };
@@ -231,6 +234,21 @@ test('a policy that the source withdraws during the run is not granted', async (
   const world = await start();
   await world.run(open('a'), { meanwhile: {} });
   expect(await world.access()).toBe('');
+});
+
+test('a repeated run follows a withdrawal at the source, and stops if it cannot', async () => {
+  const world = await start();
+  for (const [meanwhile, during] of [
+    [open('a', 'b'), 'a b'],
+    [open('b'), 'b'],
+    [RESTRICTED, ''],
+  ]) {
+    await world.run(open('a', 'b'));
+    expect(await world.run(open('a', 'b'), { meanwhile })).toBe(during);
+  }
+  const other = await start();
+  await other.run(open('a'));
+  await expect(other.run(open('a'), { meanwhile: { policy: UNREADABLE } })).rejects.toThrow('not copied');
 });
 
 test.each([

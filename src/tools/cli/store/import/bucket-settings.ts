@@ -99,6 +99,12 @@ export class BucketSettings {
     await this.#pauseLifecycle();
   }
 
+  /** Call it while objects are copied. Throws if no further ones may be copied. */
+  async followWithdrawals(): Promise<void> {
+    if (!this.#copies.wasCopied('policy')) return;
+    for (const { name, setting } of await this.#readGrantsAgain()) await this.#withdraw(name, setting);
+  }
+
   /** For a run that copies no settings. Throws if the policy that an earlier run copied allows too much. */
   static async requireCurrentPolicy(parts: SettingsParts, store: Store, bucket: string): Promise<void> {
     const settings = new BucketSettings({ ...parts, skipped: Object.keys(SETTINGS) }, store, bucket);
@@ -112,18 +118,24 @@ export class BucketSettings {
   /** `objects` is undefined if the comparison did not finish. */
   async copyAfterObjects(objects: ObjectsHere | undefined): Promise<void> {
     await this.#requiring('lifecycle', () => this.#resumeLifecycle());
-    // The source may have withdrawn access while the objects were copied.
-    for (const { name, setting } of [...this.#wanted.values()].filter((one) => decidesGrants(one.setting)))
-      await this.#reporting(name, () => this.#read(name, setting));
-    const remaining = this.#toCopy().filter(
-      ({ name, setting }) => setting.order !== 'before-objects' && !this.#failed.has(name),
-    );
+    await this.#readGrantsAgain();
+    const remaining = this.#toCopy().filter(({ setting }) => setting.order !== 'before-objects');
     for (const wanted of remaining)
       await this.#reporting(wanted.name, async () =>
         this.#copy(await this.#restricted(wanted, objects), this.#obstacleTo(wanted, objects)),
       );
     await this.#requiring('lifecycle', () => this.#checkLifecycle());
     await this.#requiring('policy', () => this.#checkPolicy());
+  }
+
+  /** The source may withdraw access during a run. Resolves with the settings that it has tried to read. */
+  async #readGrantsAgain(): Promise<readonly Wanted[]> {
+    const earlier = [...this.#wanted.values()].filter(({ setting }) => decidesGrants(setting));
+    for (const { name, setting } of earlier) {
+      await this.#reporting(name, () => this.#read(name, setting));
+      if (this.#failed.has(name)) this.#wanted.delete(name);
+    }
+    return earlier;
   }
 
   #find(name: string): Wanted | undefined {

@@ -35,6 +35,7 @@ import { updateLock, updateTags } from './update-attributes.ts';
 import { withIds, type SourceVersion } from './version-ids.ts';
 
 const SMALL_BYTES_MAX = 64 * 1024;
+const ACCESS_CHECK_INTERVAL_MS = 1000;
 const LISTED_BUT_GONE = 'the source lists it, but answers that it does not exist; run the import again';
 const OBJECTS_ONLY =
   'old versions, times and settings are NOT copied, as with --objects-only, because this key may not set the ' +
@@ -70,7 +71,7 @@ export async function importBucket(name: string, store: Store, asked: ImportPart
   const settings = parts.objectsOnly ? undefined : new BucketSettings(parts, store, name);
   const target = await prepare(name, store, parts, settings).catch(fail);
   if (target === false) return;
-  const objects = await importObjects(target, parts).catch(fail);
+  const objects = await importObjects(target, parts, settings).catch(fail);
   await settings?.copyAfterObjects(objects === false ? undefined : objects);
 }
 
@@ -119,7 +120,11 @@ async function prepare(
   });
 }
 
-async function importObjects(target: Target, parts: ImportParts): Promise<ObjectsHere> {
+async function importObjects(
+  target: Target,
+  parts: ImportParts,
+  settings: BucketSettings | undefined,
+): Promise<ObjectsHere> {
   const { journal, report, atOnce } = parts;
   const failedBefore = report.failedObjects;
   for (const upload of journal.uploads(target.bucket)) await abortUpload(journal, target, upload);
@@ -130,7 +135,7 @@ async function importObjects(target: Target, parts: ImportParts): Promise<Object
   const large = new Limiter(atOnce.min, atOnce.max);
   const small = new AdaptiveLimit(systemClock, atOnce.min, atOnce.max);
   await inParallel(
-    withLocksChecked(pairs, target, parts),
+    withAccessChecked(withLocksChecked(pairs, target, parts), settings),
     async (pair) => {
       const copy = (): Promise<void> => importEntry(target, pair, parts);
       await (pair.entry.sizeBytes > SMALL_BYTES_MAX ? large.run(copy) : small.run(copy));
@@ -183,6 +188,21 @@ async function* withLocksChecked(
     if (!isChecked && !pair.entry.isMarker) {
       await source.requireLocksVisible(bucket, pair.entry);
       isChecked = true;
+    }
+    yield pair;
+  }
+}
+
+/** A run can take hours, during which the source may become private and get new objects. */
+async function* withAccessChecked(
+  pairs: AsyncIterable<Pair>,
+  settings: BucketSettings | undefined,
+): AsyncGenerator<Pair> {
+  let checkedMs = systemClock.monotonicMs();
+  for await (const pair of pairs) {
+    if (systemClock.monotonicMs() - checkedMs >= ACCESS_CHECK_INTERVAL_MS) {
+      await settings?.followWithdrawals();
+      checkedMs = systemClock.monotonicMs();
     }
     yield pair;
   }
