@@ -83,15 +83,16 @@ function describeShards(report: Omit<ShardMetadataReport, 'refusedCopies'>): rea
   ];
 }
 
-function describeReplayed({ isOutdated, changes, uncommitted }: ReplayReport): readonly string[] {
+function describeReplayed({ isOutdated, changes, uncommitted, undeleted }: ReplayReport): readonly string[] {
   if (isOutdated) return ['The truncated stream is older than the backup or the shards, and was not used.'];
   return [
-    `The truncated stream added ${changes} changes, which are not counted above. Of its time, only snapshots and changes of the ring are lost.`,
+    `The truncated stream added ${changes} changes, which are not counted above. Of its time, snapshots and changes of the ring are lost, and aborted uploads may be open again.`,
     ...describeLists([
       [
         uncommitted,
         'keys have a write that is left out, because the stream shows that it was never committed or was replaced',
       ],
+      [undeleted, 'deleted objects are back, because a lost copy or snapshot may have used their data'],
     ]),
   ];
 }

@@ -167,6 +167,8 @@ export interface ReplayReport {
   readonly changes: number;
   /** Keys with a readable write that is left out, because the stream does not have it. */
   readonly uncommitted: NamedKeys;
+  /** Keys whose deletion is left out, because a copy that is lost may have kept their shards. */
+  readonly undeleted: NamedKeys;
 }
 
 /** Names are `bucket/key`. */
@@ -289,15 +291,16 @@ class MetadataRebuild {
   }
 
   async #replayStream({ lastSequence }: TruncatedStream): Promise<ReplayReport> {
-    const uncommitted = new NameList();
-    const changes = await this.#replay?.apply(this.#plan.view, this.#filler);
+    const [uncommitted, undeleted] = [new NameList(), new NameList()];
+    const outcome = await this.#replay?.apply(this.#plan.view, this.#filler, this.#blobs);
     await this.#filler.reach(lastSequence + 1);
-    if (changes === undefined) return { isOutdated: true, changes: 0, uncommitted };
+    if (outcome === undefined) return { isOutdated: true, changes: 0, uncommitted, undeleted };
+    for (const { bucketId, key } of outcome.undeleted) undeleted.add(this.#nameOf(bucketId, key));
     for (const group of this.#plan.seals.groups()) {
       const left = group.find((found) => this.#isUncommitted(found))?.sealed;
       if (left !== undefined) uncommitted.add(this.#nameOf(left.bucket, left.key));
     }
-    return { isOutdated: false, changes, uncommitted };
+    return { isOutdated: false, changes: outcome.changes, uncommitted, undeleted };
   }
 
   /** Call it after the replay. */

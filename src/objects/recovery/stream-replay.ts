@@ -2,7 +2,8 @@
 //
 // Shards show that a write was stored, and the stream shows that it was committed. The stream therefore
 // decides every record that it mentions. It also shows that a write was never committed, if the write began
-// after its first change and is not in it.
+// after its first change and is not in it. If the stream does not continue the backup, stream-gap.ts
+// makes the exceptions.
 //
 // Snapshots are not replayed, because a snapshot would hold the rebuilt state and not the one of its time.
 
@@ -19,10 +20,13 @@ import {
   versionName,
   versionSubject,
 } from '../../metadata/subjects.ts';
+import type { ObjectAddress } from '../../metadata/tables/object-table.ts';
 import { newestVersion } from '../../metadata/view/version-listing.ts';
 import type { View } from '../../metadata/view/view.ts';
 import type { BackupSummary } from './backup-format.ts';
 import type { EmbeddedRecordTable, FoundEmbeddedRecord } from './embedded-record-table.ts';
+import type { FoundBlobs } from './found-blobs.ts';
+import { StreamGap } from './stream-gap.ts';
 import type { ViewFiller } from './view-filler.ts';
 import { CLOCK_SLACK_MS } from './write-order.ts';
 
@@ -45,10 +49,18 @@ export function isBeyond(backup: BackupSummary, stream: TruncatedStream, nowMs: 
   return latestFirst([end, { ...backup, takenMs: 0 }], (state) => state, nowMs)[0] !== end;
 }
 
+export interface ReplayOutcome {
+  readonly changes: number;
+  /** Keys whose deletion was left out. */
+  readonly undeleted: readonly ObjectAddress[];
+}
+
 export class StreamReplay {
   readonly #stream: TruncatedStream;
   /** The backup includes the messages up to this one. */
   readonly #after: number;
+  /** Undefined if the stream continues the backup. */
+  readonly #gap: StreamGap | undefined;
   readonly #subjects = new Set<string>();
   readonly #uploads = new Set<string>();
   readonly #buckets = new Set<string>();
@@ -58,6 +70,7 @@ export class StreamReplay {
   private constructor(stream: TruncatedStream, backup: BackupSummary | undefined) {
     this.#stream = stream;
     this.#after = backup?.stream === stream.created ? backup.applied : -1;
+    this.#gap = this.#after >= stream.truncatedTo ? undefined : new StreamGap(stream.truncatedTo);
   }
 
   /**
@@ -90,7 +103,7 @@ export class StreamReplay {
   /** Whether the write is in the stream or the backup if it was committed. */
   covers(found: FoundEmbeddedRecord): boolean {
     const { truncatedTo } = this.#stream;
-    if (this.#after >= truncatedTo) return true;
+    if (this.#gap === undefined) return true;
     const position = this.#positionOf(found);
     if (position !== undefined) return position >= truncatedTo;
     return writeTimeMs(found.write) > this.#firstMs + CLOCK_SLACK_MS;
@@ -100,18 +113,24 @@ export class StreamReplay {
     return this.#subjects.has(objectSubject(bucketId, key));
   }
 
-  /** The stream also has the end of such an upload, if it has ended. */
+  /** The stream also has the outcome of such an upload, if it has ended. */
   hasUpload(uploadId: string): boolean {
-    return this.#uploads.has(uploadId);
+    return this.#uploads.has(uploadId) && this.#gap?.hidesOutcome(uploadId) !== true;
   }
 
-  /** Leaves out the objects of buckets that nothing names. Returns the number of applied changes. */
-  async apply(view: View, filler: ViewFiller): Promise<number> {
+  /** Leaves out the objects of buckets that nothing names. */
+  async apply(view: View, filler: ViewFiller, blobs: FoundBlobs): Promise<ReplayOutcome> {
     for (const { record } of view.decoded.buckets.list()) this.#buckets.add(record.id);
+    const stream = { mentioned: this.#subjects, lastMs: this.#lastMs };
+    const undeleted = (await this.#gap?.prepare({ view, filler, blobs }, stream)) ?? [];
     let changes = 0;
     for await (const message of this.#stream.read()) {
       const { subject, payload } = message;
       if (this.#isLeftOut(message) || !this.#isReplayed(subject)) continue;
+      if (this.#gap?.withholds(message, view) === true) {
+        this.#subjects.delete(subject);
+        continue;
+      }
       await filler.put(subject, Buffer.from(payload));
       changes += 1;
     }
@@ -121,17 +140,11 @@ export class StreamReplay {
       if (name.kind === 'object' || name.kind === 'version')
         await this.#settleVersions(view, filler, name.bucketId, name.key.toString('utf8'));
     }
-    return changes;
+    return { changes, undeleted };
   }
 
-  /**
-   * The truncation may have split a rename. Replaying only the removal of its old key would lose the object,
-   * so a removal at the very start counts as truncated too.
-   */
-  #isLeftOut({ subject, payload, sequence }: TailMessage): boolean {
-    const { truncatedTo } = this.#stream;
-    if (this.#after >= truncatedTo) return sequence <= this.#after;
-    return sequence === truncatedTo + 1 && payload.length === 0 && parseSubject(subject).kind === 'object';
+  #isLeftOut(message: TailMessage): boolean {
+    return this.#gap?.isSplit(message) ?? message.sequence <= this.#after;
   }
 
   #note(message: TailMessage): void {
@@ -140,6 +153,7 @@ export class StreamReplay {
     this.#lastMs = Math.max(this.#lastMs, storedMs);
     if (this.#isLeftOut(message)) return;
     const name = parseSubject(subject);
+    this.#gap?.note(name, message);
     if (name.kind === 'object' || name.kind === 'version') this.#subjects.add(subject);
     else if (name.kind === 'upload' || name.kind === 'part') this.#uploads.add(name.uploadId);
     else if (name.kind === 'bucket' && payload.length > 0) this.#buckets.add(decodeBucket(payload).id);
@@ -157,7 +171,7 @@ export class StreamReplay {
   async #settleVersions(view: View, filler: ViewFiller, bucketId: string, key: string): Promise<void> {
     const subject = objectSubject(bucketId, key);
     const current = decoded(view.recordAt(subject), decodeObject)?.record;
-    if (current === undefined) return;
+    if (current === undefined) return this.#settleArchive(view, filler, { bucketId, key });
     const archived = versionSubject(bucketId, versionName(current), key);
     if (this.#subjects.has(subject)) {
       if (view.recordAt(archived) === undefined) return;
@@ -169,5 +183,23 @@ export class StreamReplay {
       if (newest !== undefined) await filler.remove(versionSubject(bucketId, versionName(newest), key));
     }
     await filler.flush();
+  }
+
+  /**
+   * No key may have only archived versions. If the stream has removed the key, they had been deleted.
+   * Otherwise the current version was truncated, and the newest one takes its place.
+   */
+  async #settleArchive(view: View, filler: ViewFiller, { bucketId, key }: ObjectAddress): Promise<void> {
+    const subject = objectSubject(bucketId, key);
+    const isRemoved = this.#subjects.has(subject);
+    do {
+      const newest = newestVersion(view.tables, bucketId, key)?.record;
+      if (newest === undefined) return;
+      const archived = versionSubject(bucketId, versionName(newest), key);
+      this.#subjects.delete(archived);
+      if (!isRemoved) await filler.put(subject, encodeObject(newest));
+      await filler.remove(archived);
+      await filler.flush();
+    } while (isRemoved);
   }
 }
