@@ -3,9 +3,11 @@
 
 import { join } from 'node:path';
 import { needing, type Action, type Context } from './context.ts';
+import { failViewForGood } from './damage/bad-sectors.ts';
 import { cutPower, endOutages, loseShardDisk, LOSSES, loseWhileOff, mirrorsOf } from './faults.ts';
 import { DATA_DIRECTORY, type Host } from './host.ts';
 import { recoverWithOutages } from './recovery-outages.ts';
+import { asksForRecovery } from './recovery-steps.ts';
 import { SECOND_CLASS, type Shape } from './shapes.ts';
 import { Violation } from './violation.ts';
 
@@ -77,6 +79,10 @@ export const LOSSY: Disasters = {
   'all metadata is lost after copies have moved to a weaker class': needing(
     { fits: (shape) => shape.machines === 1 && hasScratchClass(shape), code: '2+1', thorough: RARELY },
     loseAllMetadata,
+  ),
+  'no view can be read any more': needing(
+    { weight: 0.4, thorough: RARELY, hasSmallLimits: true },
+    failEveryView,
   ),
   'every shard disk is lost': needing(
     { fits: ({ furtherDisks }) => furtherDisks > 1, thorough: RARELY },
@@ -229,6 +235,26 @@ async function loseAllMetadata(context: Context): Promise<void> {
   loseEverywhere(context, shape.classLayouts || chance.chance(0.5) ? ['nats', 'view'] : ['view']);
   if (shape.classLayouts || chance.chance(0.6)) loseMirrors(context);
   await recoverWithOutages(context);
+}
+
+/** Unless the stream or a mirror has every record, the nodes have to ask for a recovery. */
+async function failEveryView(context: Context): Promise<void> {
+  const { site, chance } = context;
+  await writeBeforeBackup(context);
+  await site.insist('backups', 'start');
+  await site.time.sleep(VIEW_LAG_MS);
+  await writeUntilPowerCut(context);
+  if (chance.chance(0.5)) loseMirrors(context);
+  for (const host of site.hosts) failViewForGood({ ...context, host });
+  endOutages(context);
+  await site.time.sleep(PARTIAL_START_MS);
+  const waiting = site.hosts.filter(({ isReady }) => !isReady);
+  for (const host of waiting.filter((one) => !asksForRecovery(one))) {
+    const { stdout, stderr } = await site.run(host, 'status');
+    if (!host.isReady && !(stdout + stderr).includes('predastore recover'))
+      throw new Violation(`${host.name} cannot read its view, and names no remedy: ${stdout}${stderr}`);
+  }
+  if (waiting.length > 0) await recoverWithOutages(context);
 }
 
 /** Resolves once every view has every write. */

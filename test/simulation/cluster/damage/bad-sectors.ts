@@ -2,9 +2,11 @@
 // through LMDB's memory map ends the process with SIGBUS.
 
 import { VIEW_FILE } from '../../../../src/metadata/view/view-file.ts';
+import { PAGE_BYTES } from '../../content.ts';
 import type { Context } from '../context.ts';
 import { META_PAGES, Snapshot } from '../os/files/lmdb-file.ts';
 import { storesOf } from './steps.ts';
+import { flip, LMDB_MAGIC_AT } from './tampering.ts';
 
 /** `used` pages hold rows or lead to them. `all` also has the meta pages and the free ones. */
 export type PageKind = 'used' | 'meta' | 'free' | 'all';
@@ -23,6 +25,16 @@ export function failPages(context: Context, path: string, kind: PageKind): numbe
   disk.cacheUnitPages = chance.pick([1, 4]);
   disk.failPages(path, pages);
   return pages;
+}
+
+/** The durability checker reads past bad sectors, so these pages are also made invalid. */
+export function failViewForGood(context: Context): void {
+  const pages = failPages(context, viewOf(context), context.chance.pick(['used', 'used', 'meta']));
+  flip(
+    context,
+    viewOf(context),
+    pages.map((page) => page * PAGE_BYTES + (page < META_PAGES ? LMDB_MAGIC_AT : 0)),
+  );
 }
 
 export function endReadErrors({ site }: Context): void {

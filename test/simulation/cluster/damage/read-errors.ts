@@ -4,6 +4,7 @@
 // Invariants:
 //   1. If the errors pass, the nodes return without any remedy, and with every acknowledged change.
 //   2. If they last, and another copy exists, the printed remedies restore every acknowledged change.
+//      disasters.ts has the case in which no view is left.
 //   3. A bad sector in a free page keeps no node from serving, and replaces no index.
 //   4. No object counts as lost, and no request gets a wrong answer.
 

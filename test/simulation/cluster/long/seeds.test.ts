@@ -69,6 +69,8 @@ const BASICS = {
     'the links are full',
     'a follower syncs slowly',
     'a download outlasts the graces',
+    // The printed remedy works.
+    'no view can be read any more',
   ],
 };
 
