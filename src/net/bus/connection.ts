@@ -50,6 +50,7 @@ import {
 import { inboxPrefixOf, loginOf } from './logins/login-subjects.ts';
 import { signChallenge } from './nkey.ts';
 import { Outbox } from './outbox.ts';
+import { forgetFutureAttempts } from './reconnect-times.ts';
 import { ServerWatchdog } from './server-watchdog.ts';
 import type { FloodGuard } from './logins/floods.ts';
 import { PassingCondition } from '../../base/core/passing-condition.ts';
@@ -504,6 +505,7 @@ async function connectOnce(options: BusOptions, wire?: ChunkWire): Promise<BusCo
     ...(isPaced && { pacing: () => pacing }),
   };
   const nats = await connectWired({ ...connectionOptions(options), ...guards }, wire);
+  forgetFutureAttempts(nats);
   // The library forgets every server that failed before the first connection, and embedded servers announce
   // no others. A complete list is left alone, because a new one makes the announced servers permanent.
   const announced = nats.getServers().flatMap(({ gossiped, listen }) => (gossiped ? listen : []));

@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { createServer, type AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, describe, expect, test } from '@jest/globals';
+import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { createUser } from '@nats-io/nkeys';
 
 import type { BusAuth, BusOptions } from '../../../../src/net/bus/connection.ts';
@@ -241,6 +241,22 @@ describe('losing the server', () => {
     await until(() => bus.control.connected);
     await until(() => client.call('HeadBucket', { Bucket: 'b' }, { context: CONTEXT }).then(() => true));
     await fixture.close();
+  });
+
+  test('a connection returns although the clock was set back after it was made', async () => {
+    nats = await startNats();
+    const { now } = Date;
+    const ahead = jest.spyOn(Date, 'now').mockImplementation(() => now() + 3_600_000);
+    const bus = await connectBus(busOptions(nats.urls, 'set back')).finally(() => ahead.mockRestore());
+    try {
+      await nats.server.kill();
+      await until(() => !bus.control.connected);
+      await nats.server.restart();
+      await until(() => bus.control.connected);
+      expect(await bus.control.nats.rtt()).toBeGreaterThanOrEqual(0);
+    } finally {
+      await bus.close();
+    }
   });
 
   test('closing ends within seconds although the server is frozen', async () => {
