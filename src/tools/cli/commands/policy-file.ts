@@ -6,6 +6,7 @@
 import { ruleOfKey } from '../../../auth/policy/condition-keys.ts';
 import { parseOperator, type Condition } from '../../../auth/policy/condition.ts';
 import { PolicyProblem, parseNewIdentityPolicy } from '../../../auth/policy/document.ts';
+import { scopeOf } from '../../../auth/policy/key-scope.ts';
 import { parseTrustPolicy } from '../../../auth/policy/trust-policy.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import { BUCKET_POLICY_BYTES_MAX } from '../../../base/core/limits.ts';
@@ -22,7 +23,9 @@ export interface PolicyFile {
 const STRING_OR_TRAILING_COMMA = /"(?:[^"\\]|\\.)*"|,(?=\s*[\]}])/g;
 
 export function readPolicyFile(file: string): PolicyFile {
-  return readChecked(file, (text) => warningsOf(text).map((warning) => `${file}: ${warning}`));
+  return readChecked(file, (text) =>
+    [...warningsOf(text), ...copiedPatternWarnings(text)].map((warning) => `${file}: ${warning}`),
+  );
 }
 
 /** A trust policy with a statement that cannot be evaluated is refused. */
@@ -74,6 +77,17 @@ function warningsOf(text: string): readonly string[] {
     const result = effect === 'Allow' ? 'allows nothing' : 'denies as if that part always matched';
     return `statement ${index + 1} ${cause}, so it ${result}.`;
   });
+}
+
+/** `key show` and `role show` indent the policy of a scope, and a node does not recognize that text. */
+function copiedPatternWarnings(text: string): readonly string[] {
+  const copied = scopeOf(text) === undefined ? scopeOf(JSON.stringify(JSON.parse(text))) : undefined;
+  return (copied?.buckets ?? [])
+    .filter((bucket) => /\?|\*[^*]/.test(bucket))
+    .map(
+      (bucket) =>
+        `in a policy, ${bucket} also matches folders of other buckets. Use --bucket to match bucket names only.`,
+    );
 }
 
 function problemOf({ key, operator }: Condition): string {

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
+import { policyWithScope } from '../../../../src/auth/policy/key-scope.ts';
 import { readPolicyFile } from '../../../../src/tools/cli/commands/policy-file.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'policy-file-'));
@@ -41,6 +42,18 @@ test.each([
 ])('%j gets a warning', (more, warning) => {
   expect(read(policyWith(more)).warnings).toEqual([expect.stringContaining(warning)]);
 });
+
+test.each([
+  ['*-logs', 2, [expect.stringContaining('*-logs also matches folders of other buckets')]],
+  ['*-logs', 0, []],
+  ['logs-*', 2, []],
+])(
+  'the policy of --bucket %s, indented by %i, gets a warning if it allows more',
+  (bucket, indent, warnings) => {
+    const policy = JSON.parse(policyWithScope('', { buckets: [bucket] }));
+    expect(read(JSON.stringify(policy, undefined, indent)).warnings).toEqual(warnings);
+  },
+);
 
 test('a correct policy is passed on unchanged and without a warning', () => {
   const text = policyWith({ Condition: { IpAddress: { 'aws:SourceIp': '10.0.0.0/8' } } });
