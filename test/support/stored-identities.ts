@@ -36,7 +36,7 @@ export function identityOfRole(fields, session = {}) {
 }
 
 /** The request is for a bucket of `ACCOUNT`. It is anonymous without `identity`. */
-export function accessRequestOf(identity, request, bucketPolicy = undefined) {
+export function accessRequestOf(identity, request, access = compileBucketAccess(request.bucket, {})) {
   const { action, key, address, referer, isSecure } = request;
   const bucket = { name: request.bucket, account: ACCOUNT, public: false };
   const context = { origin: { sourceIp: address, referer, secure: isSecure } };
@@ -45,7 +45,7 @@ export function accessRequestOf(identity, request, bucketPolicy = undefined) {
     caller: identity?.caller ?? ANONYMOUS,
     identity: identity?.policies,
     bucket,
-    access: compileBucketAccess(bucket.name, { policy: bucketPolicy }),
+    access,
     key,
     object: {},
     values: requestValuesOf({ context, operation: '', request: {}, identity, bucket, region: '', nowMs: 0 }),

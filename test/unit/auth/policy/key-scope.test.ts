@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from '@jest/globals';
 import { authorize } from '../../../../src/auth/authorize.ts';
+import { compileBucketAccess } from '../../../../src/auth/bucket-access.ts';
 import { policyOfGrants } from '../../../../src/auth/configured-policy.ts';
 import { policyWithScope, scopeOf } from '../../../../src/auth/policy/key-scope.ts';
 import { policyForPrefix } from '../../../../src/auth/policy/prefix-policy.ts';
@@ -77,7 +78,8 @@ describe('a bucket pattern', () => {
 
   test('does not override what a bucket policy grants to the key', () => {
     const grant = { ...allow('GetObject', 'payroll/*'), Principal: { AWS: keyFor('*-logs').caller.arns } };
-    expect(isAllowed(keyFor('*-logs'), requestFor(PATHS[2]), JSON.stringify(documentOf([grant])))).toBe(true);
+    const access = compileBucketAccess('payroll', { policy: JSON.stringify(documentOf([grant])) });
+    expect(isAllowed(keyFor('*-logs'), requestFor(PATHS[2]), access)).toBe(true);
   });
 
   test.each([
