@@ -7,6 +7,7 @@
 //      A gateway that a newer record lacks announces itself again.
 //   3. No report changes the record before the upgrade is finalized. Nodes of earlier releases refuse every
 //      change of the metadata members while the record lists a node without storage.
+//   4. Several nodes may answer one report. Only the first of them changes the record.
 
 import type { MemberTable } from '../../metadata/tables/member-table.ts';
 import type { BusConnection } from '../../net/bus/connection.ts';
@@ -141,8 +142,14 @@ export class GatewayRegistry {
       if (isPredastoreError(error) && error.code === 'invalid-config') return error.message;
       throw error;
     }
-    await layout.change((record) => withGateway(record, machine), { keepsTime: true });
-    logger.info('a gateway without storage has registered', { member: id, host });
+    const outcome = { isChanged: false };
+    const edit = (record: ClusterRecord): ClusterRecord => {
+      const edited = withGateway(record, machine);
+      outcome.isChanged = edited !== record;
+      return edited;
+    };
+    await layout.change(edit, { keepsTime: true });
+    if (outcome.isChanged) logger.info('a gateway without storage has registered', { member: id, host });
     return undefined;
   }
 }

@@ -1,7 +1,8 @@
 // Repeats a request to a queue group until a member answers it.
 //
 // NATS keeps a member that has stopped answering in its group until the server's pings expire, which takes
-// minutes by default. Every repetition reaches a member at random, so a few of them find a live one.
+// minutes by default. Every repetition reaches a member at random, so a few of them usually find a live one.
+// Nodes ask each other with `PeerEndpoint.askQueue`, which does not depend on that chance.
 
 import { lagFree, type Clock, type Timer } from '../../base/platform/clock.ts';
 

@@ -6,6 +6,7 @@
 //   2. A missing responder and a timeout both reject with `peer-unreachable`, whose cause tells them apart.
 //      A reply that cannot be decoded rejects with another error, so callers do not treat that node as
 //      absent.
+//   3. `askQueue` reaches a node that can answer, however many members of the queue group are silent.
 
 import { checked, type Check } from '../../contracts/stored-fields.ts';
 import { errorCodeOf } from '../../base/core/errors.ts';
@@ -44,7 +45,13 @@ interface Declaration<Request, Reply> {
   readonly request: Codec<Request>;
   readonly reply: Codec<Reply>;
   readonly timeoutMs: number;
+  /** For `serveInQueue`. */
+  readonly queueGroup?: string;
 }
+
+const QUEUE_GROUP = 'predastore';
+/** Every member of a queue group also listens on `<subject>.all`, outside the group. */
+const ALL_MEMBERS = 'all';
 
 type Asking = Pick<BusConnection, 'ask'>;
 type Serving = Pick<BusConnection, 'subscribe'> & { readonly connected?: boolean };
@@ -70,9 +77,25 @@ export class PeerEndpoint<Request, Reply> {
     return this.#subscribe(connection, handler, {});
   }
 
-  /** Each request reaches only one of the nodes that serve the endpoint in this way. See `askQueue`. */
+  /**
+   * A request reaches one of the nodes that serve the endpoint in this way, and all of them if that node does
+   * not answer at once (`askQueue`). So the handler must be safe to repeat, also on several nodes at a time.
+   */
   serveInQueue(connection: Serving, handler: Handler<Request, Reply>): Subscription {
-    return this.#subscribe(connection, handler, { queue: 'predastore' });
+    const subscriptions = [
+      this.#subscribe(connection, handler, { queue: this.#declared.queueGroup ?? QUEUE_GROUP }),
+      this.at(ALL_MEMBERS).serve(connection, handler),
+    ];
+    return {
+      unsubscribe: () => {
+        for (const subscription of subscriptions) subscription.unsubscribe();
+      },
+    };
+  }
+
+  /** Whether the other members received this request too. A quick failure would then hide their replies. */
+  wasSentToAll({ subject }: BusMessage): boolean {
+    return subject === `${this.#declared.subject}.${ALL_MEMBERS}`;
   }
 
   /** Resolves with the first reply. */
@@ -82,9 +105,25 @@ export class PeerEndpoint<Request, Reply> {
     return reply.decode(data, `reply on ${subject}`);
   }
 
-  /** Repeats the request until a member of the queue group answers, because one of them may be silent. */
+  /**
+   * Asks one member of the queue group, and resolves with the first reply. NATS may choose a silent member
+   * every time, so the first repetition also goes to all members. The later ones serve the nodes of releases
+   * up to 0.8.0, which listen only in the group.
+   */
   askQueue(connection: Asking, clock: Clock, request: Request): Promise<Reply> {
-    return hedged(clock, () => this.ask(connection, request));
+    let tries = 0;
+    return hedged(clock, async () => {
+      tries += 1;
+      const ofOne = this.ask(connection, request);
+      if (tries !== 2) return ofOne;
+      const ofAll = this.at(ALL_MEMBERS)
+        .ask(connection, request)
+        .catch((error: unknown) => {
+          if (errorCodeOf(error) === 'peer-unreachable') return ofOne;
+          throw error;
+        });
+      return Promise.race([ofOne, ofAll]);
+    });
   }
 
   /** Undefined if no node answers. It still rejects if the reply is malformed. */

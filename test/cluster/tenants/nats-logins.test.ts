@@ -180,6 +180,7 @@ describe('NATS', () => {
     `s3.streams.1.x.${alice.id}.1`,
     `s3.account.${ALICE}.events.alice.created`,
     's3.logins.check',
+    's3.logins.check.all',
     's3.admin.status',
     's3.node.1.listbuckets',
     '$JS.API.INFO',

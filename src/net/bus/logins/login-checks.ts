@@ -3,17 +3,22 @@
 
 import { PredastoreError } from '../../../base/core/errors.ts';
 import type { Logger } from '../../../base/platform/log.ts';
-import { supervise } from '../../../base/platform/task.ts';
 import { isReplySubject } from '../body/body-stream.ts';
 import type { Bus, BusConnection } from '../connection.ts';
-import { hedged } from '../hedged.ts';
-import { parseObject, textOf } from '../rpc/envelope.ts';
+import { PeerEndpoint, plainText } from '../peer-endpoint.ts';
+import { parseObject } from '../rpc/envelope.ts';
 import type { EventGrant } from './login-subjects.ts';
 
 const SUBJECT = 's3.logins.check';
-const QUEUE_GROUP = 'logins';
 const VERSION = 1;
-const TIMEOUT_MS = 4_000;
+/** A request contains passwords. The `json` codec would quote a malformed one in the log. */
+const CHECK = new PeerEndpoint({
+  subject: SUBJECT,
+  queueGroup: 'logins',
+  request: plainText,
+  reply: plainText,
+  timeoutMs: 4_000,
+});
 
 /** With these limits a request always fits a message. */
 export const CHECKS_PER_REQUEST_MAX = 16;
@@ -43,8 +48,7 @@ export async function askNodes(
   logins: readonly LoginCheck[],
 ): Promise<readonly LoginVerdict[]> {
   const request = JSON.stringify({ v: VERSION, logins });
-  const reply = await hedged(clock, () => control.ask(SUBJECT, request, TIMEOUT_MS));
-  const verdicts = parseObject(textOf(reply))?.['verdicts'];
+  const verdicts = parseObject(await CHECK.askQueue(control, clock, request))?.['verdicts'];
   if (Array.isArray(verdicts) && verdicts.length === logins.length) return verdicts as LoginVerdict[];
   throw new PredastoreError('peer-protocol', `the answer on ${SUBJECT} is malformed`);
 }
@@ -55,17 +59,15 @@ export function answerLoginChecks(
   judge: (logins: readonly LoginCheck[]) => Promise<readonly LoginVerdict[]>,
   logger: Logger,
 ): () => void {
-  const subscription = connection.subscribe(SUBJECT, {
-    queue: QUEUE_GROUP,
-    onMessage: ({ reply, data }) => {
-      const { v, logins } = parseObject(textOf(data)) ?? {};
-      if (!isReplySubject(reply) || v !== VERSION || !Array.isArray(logins)) return;
-      const answering = judge(logins as LoginCheck[]).then(
-        (verdicts) => connection.publish(reply, JSON.stringify({ verdicts })),
-        (error: unknown) => logger.debug('could not check NATS logins', { error }),
-      );
-      supervise(answering, logger, 'checking NATS logins');
-    },
+  const subscription = CHECK.serveInQueue(connection, async (request, { reply }) => {
+    const { v, logins } = parseObject(request) ?? {};
+    if (!isReplySubject(reply) || v !== VERSION || !Array.isArray(logins)) return undefined;
+    try {
+      return JSON.stringify({ verdicts: await judge(logins as LoginCheck[]) });
+    } catch (error) {
+      logger.debug('could not check NATS logins', { error });
+      return undefined;
+    }
   });
   return () => subscription.unsubscribe();
 }

@@ -1,16 +1,18 @@
 // The users of queue groups are served although a member is subscribed and answers nothing.
 
-import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { RemoteAccessKeys, serveAccessKeys } from '../../../../src/cluster/access-key-records.ts';
 import { EventLog } from '../../../../src/features/events/event-log.ts';
 import { answerLoginChecks, askNodes } from '../../../../src/net/bus/logins/login-checks.ts';
+import { PeerEndpoint, plainText } from '../../../../src/net/bus/peer-endpoint.ts';
 import { EventRelay } from '../../../../src/net/bus/shared/event-relay.ts';
 import { RelayChoice } from '../../../../src/net/bus/shared/relay-choice.ts';
 import { BusFixture } from '../../../support/bus-fixture.ts';
 import { startNats } from '../../../support/nats-server.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { until } from '../../../support/until.ts';
 
 let ownNats, sharedNats, own, shared;
@@ -37,34 +39,75 @@ async function nodeThat(serve) {
   return node;
 }
 
-/**
- * The first request reaches a frozen node, and the next one a node that answers. NATS picks the member at
- * random, so one subscription plays both.
- */
-async function askPastFrozenNode(serve, ask) {
-  const node = await nodeThat(serve);
-  node.messagesToIgnore = 1;
-  const answer = await ask(await own.bus('caller'));
-  expect(node.messagesToIgnore).toBeLessThan(0);
-  return answer;
+/** So many members of the queue group are frozen that repeating the request would not find the other one. */
+async function askPastFrozenNodes(serve, ask) {
+  const frozen = await nodeThat((connection) => Array.from({ length: 500 }, () => serve(connection)));
+  frozen.isFrozen = true;
+  await nodeThat(serve);
+  return ask(await own.bus('caller'));
 }
 
+const NO_KEYS = { get: () => undefined, current: async () => undefined };
+const NO_STREAM = { read: () => Promise.reject(new Error('no node answered')) };
+const lookUp = ({ control }) => new RemoteAccessKeys(control, NO_STREAM, systemClock).find('PDSKUNKNOWN');
+
 test("a gateway's key lookup is answered", async () => {
-  const keys = { get: () => undefined, current: async () => undefined };
-  const reader = { read: () => Promise.reject(new Error('no node answered')) };
-  const found = await askPastFrozenNode(
-    (connection) => serveAccessKeys(connection, keys),
-    ({ control }) => new RemoteAccessKeys(control, reader, systemClock).find('unknown'),
-  );
-  expect(found).toBeUndefined();
+  expect(await askPastFrozenNodes((node) => serveAccessKeys(node, NO_KEYS), lookUp)).toBeUndefined();
+});
+
+test('a node that cannot look up a key leaves a request for all nodes to the others', async () => {
+  const fenced = { ...NO_KEYS, current: () => Promise.reject(new Error('fenced')) };
+  await nodeThat(({ subscribe }) => {
+    // It stays out of the queue group, in which its failure is an answer.
+    const outsideQueue = (subject, options) => options.queue ?? subscribe(subject, options);
+    serveAccessKeys({ subscribe: outsideQueue }, fenced);
+  });
+  const slow = { ...NO_KEYS, current: () => systemClock.sleep(30) };
+  expect(await askPastFrozenNodes((node) => serveAccessKeys(node, slow), lookUp)).toBeUndefined();
 });
 
 test("a tenant's login is checked", async () => {
-  const verdicts = await askPastFrozenNode(
+  const verdicts = await askPastFrozenNodes(
     (connection) => answerLoginChecks(connection, async () => [{ refusal: 'unknown' }], silentLogger),
     (bus) => askNodes(bus, [{ user: 'user', password: 'password' }]),
   );
   expect(verdicts).toEqual([{ refusal: 'unknown' }]);
+});
+
+describe('any endpoint with a queue group', () => {
+  const declared = { subject: 'echo', request: plainText, reply: plainText, timeoutMs: 20_000 };
+  const ECHO = new PeerEndpoint(declared);
+  const ask = ({ control }) => ECHO.askQueue(control, systemClock, 'text');
+
+  test('is answered while a single member runs', async () => {
+    expect(await askPastFrozenNodes((node) => ECHO.serveInQueue(node, (text) => text), ask)).toBe('text');
+  });
+
+  test('sends one request to one member if that answers in time', async () => {
+    let handled = 0;
+    const count = () => String((handled += 1));
+    await Promise.all([1, 2, 3].map(() => nodeThat((node) => ECHO.serveInQueue(node, count))));
+    const { control } = await own.bus('caller');
+    const sent = control.nats.stats().outMsgs;
+    expect(await ECHO.askQueue(control, new TestClock({ startMs: 0 }), 'text')).toBe('1');
+    expect([control.nats.stats().outMsgs - sent, handled]).toEqual([1, 1]);
+  });
+
+  test('repeats the request for nodes of earlier releases, which know only the queue group', async () => {
+    const onMessage = (message) => message.respond('earlier');
+    const node = await nodeThat(({ subscribe }) => subscribe('echo', { queue: 'predastore', onMessage }));
+    node.messagesToIgnore = 2;
+    expect(await ask(await own.bus('caller'))).toBe('earlier');
+  });
+
+  test('answers a node of an earlier release, and leaves both subjects when it stops', async () => {
+    const { control } = await own.bus('node');
+    const subscription = ECHO.serveInQueue(control, (text) => text);
+    expect(String(await control.ask('echo', 'text', 20_000))).toBe('text');
+    subscription.unsubscribe();
+    for (const subject of ['echo', 'echo.all'])
+      await expect(control.ask(subject, 'text', 20_000)).rejects.toThrow(/no responders/i);
+  });
 });
 
 const relay = () =>
