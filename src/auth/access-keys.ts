@@ -39,6 +39,7 @@ export interface AccessKeyRecords {
   find(id: string): MaybePromise<AccessKeyRecord | undefined>;
   /**
    * The record of a user's first key. Returns synchronously if the local view has it, whatever its status.
+   * Undefined only if a current view lacks it.
    */
   findUser(id: string): MaybePromise<AccessKeyRecord | undefined>;
   hasAccount(account: string): boolean;

@@ -28,7 +28,7 @@ import { isPredastoreError, messageOf, PredastoreError } from '../base/core/erro
 import { deriveSecret, loadSharedKey } from '../base/platform/master-key.ts';
 import { supervise } from '../base/platform/task.ts';
 import { ACCESS_KEY_PREFIX } from './key-lineage.ts';
-import { RemoteAccessKeys, recordsOfView } from './access-key-records.ts';
+import { confirmingAbsence, RemoteAccessKeys, recordsOfView } from './access-key-records.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import { busAuthOf } from './nats-server/start-bus.ts';
 import type { TrustedTime } from '../base/platform/trusted-time.ts';
@@ -77,11 +77,12 @@ export async function startIdentities(
   const configured = new ConfiguredCredentials(config.credentials);
   const logger = runtime.logger.child({ part: 'identities' });
   const reader = new KvReader({ ...runtime, connection: bus.control, logger });
+  const records =
+    accessKeys === undefined
+      ? new RemoteAccessKeys(bus.control, reader, clock)
+      : recordsOfView(accessKeys, isViewBehind);
   const made: AccessKeys = new AccessKeys({
-    records:
-      accessKeys === undefined
-        ? new RemoteAccessKeys(bus.control, reader, clock)
-        : recordsOfView(accessKeys, isViewBehind),
+    records,
     configured,
     roleIdentity: (key, role, heldMs) => sessions?.identityOfRoleKey(key, role, heldMs),
     cipher: accessKeyCipher(clusterKey),
@@ -89,10 +90,12 @@ export async function startIdentities(
     logger,
   });
   const spinifex = config.iam && (await startSpinifex(config.iam, { bus, name }, runtime));
+  const confirming = confirmingAbsence(records, made);
   const chain = new IdentityChain([
     configured,
     made,
     ...(spinifex === undefined ? [] : [spinifex.identities]),
+    confirming,
     ...(accessKeys === undefined ? [] : [revokedKeys(ACCESS_KEY_PREFIX)]),
   ]);
   const sessionKey = deriveSecret(clusterKey, 'session tokens v1');
@@ -105,7 +108,7 @@ export async function startIdentities(
       clock: { nowMs },
       tokens,
       tables: sessionTables,
-      keys: ownKeys,
+      keys: new IdentityChain([configured, made, confirming]),
       spinifex: spinifex?.identities,
       logger,
     });

@@ -42,6 +42,8 @@ export interface AccessBenchOptions {
 }
 
 const CLUSTER_KEY = Buffer.alloc(32, 7);
+/** The view of the node has no keys. Without a view, it could not tell that a key is unknown. */
+const NO_STORED_KEYS = { get: () => undefined, current: async () => undefined, hasAccount: () => false };
 
 /** What a NATS caller says of itself. */
 export interface Caller {
@@ -87,6 +89,7 @@ export class AccessBench {
       bus,
       clusterKey: CLUSTER_KEY,
       name: 'test',
+      accessKeys: NO_STORED_KEYS,
       ...(options.sessionTables && { sessionTables: options.sessionTables }),
     };
     const identities = await startIdentities({ ...plan, time: timeOf(runtime.clock) }, runtime);

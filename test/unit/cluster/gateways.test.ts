@@ -1,10 +1,12 @@
 // What storage nodes do with the reports of gateways without storage, and how those look up access keys.
 
-import { beforeEach, describe, expect, test } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { RemoteAccessKeys } from '../../../src/cluster/access-key-records.ts';
 import { GatewayRegistry } from '../../../src/cluster/gateways/gateway-registry.ts';
 import { ACCESS_KEY_PREFIX } from '../../../src/cluster/key-lineage.ts';
 import { overlay } from '../../../src/cluster/layout/machines.ts';
+import { startIdentities } from '../../../src/cluster/start-identities.ts';
+import { KvReader } from '../../../src/net/bus/jetstream/kv-reader.ts';
 import { PredastoreError } from '../../../src/base/core/errors.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { TestClock } from '../../support/test-clock.ts';
@@ -50,6 +52,14 @@ describe('the registry', () => {
     expect(registry.describe()).toEqual({ gateways: [silent] });
   });
 
+  test('registers a gateway once if its report reaches several nodes', async () => {
+    const logger = { ...silentLogger, info: jest.fn() };
+    const parts = { layout, members, clock, logger, requireUnreservedId: async () => undefined };
+    await Promise.all([1, 2, 3].map(() => new GatewayRegistry(parts).answer(reportOf(2))));
+    expect(layout.record.machines).toEqual([FIRST, machineOf(2)]);
+    expect(logger.info).toHaveBeenCalledTimes(1);
+  });
+
   test('leaves the record alone before the upgrade is finalized', async () => {
     members.isFinalized = false;
     expect(await registry.answer(reportOf(2))).toEqual({ problem: expect.stringMatching(/not finalized/) });
@@ -72,16 +82,42 @@ describe('the registry', () => {
   });
 });
 
-test('while no storage node answers, a key of ours is unavailable rather than unknown', async () => {
-  const answers = [Buffer.from('{}')];
-  const ask = async () => answers.pop() ?? Promise.reject(new PredastoreError('peer-unreachable', 'silent'));
-  const keys = new RemoteAccessKeys(
-    { ask },
-    { read: async () => undefined },
-    new TestClock({ startMs: 1_000_000 }),
-  );
-  expect(await keys.find(`${ACCESS_KEY_PREFIX}1`)).toBeUndefined();
-  await expect(keys.find(`${ACCESS_KEY_PREFIX}1`)).rejects.toMatchObject({ code: 'metadata-unavailable' });
-  // Spinifex may know this one.
-  expect(await keys.find('AKIAOFSPINIFEX')).toBeUndefined();
+describe('a gateway without a view', () => {
+  const IDS = [`${ACCESS_KEY_PREFIX}1`, 'imported-key'];
+  const silent = () => Promise.reject(new PredastoreError('peer-unreachable', 'silent'));
+
+  /** The stream has no record, as after a truncation. */
+  async function credentialsWith(ask) {
+    const control = { ask };
+    const clock = new TestClock({ startMs: 1_000_000 });
+    const plan = { config: { credentials: [] }, bus: { control }, clusterKey: Buffer.alloc(32, 1) };
+    jest.spyOn(KvReader.prototype, 'read').mockResolvedValue(undefined);
+    const time = { latestMs: () => clock.nowMs() };
+    return (await startIdentities({ ...plan, time }, { clock, logger: silentLogger })).credentials;
+  }
+
+  afterEach(() => jest.restoreAllMocks());
+
+  test.each([
+    ['no node answers', silent],
+    ['the node cannot look', async () => Buffer.from('{"problem":"fenced"}')],
+    ['the reply is malformed', async () => Buffer.from('{"record":1}')],
+  ])('calls no key unknown if %s', async (_, ask) => {
+    for (const id of IDS)
+      await expect((await credentialsWith(ask)).find(id)).rejects.toMatchObject({
+        code: 'metadata-unavailable',
+      });
+  });
+
+  test('calls a key unknown if a node has confirmed that, or no key can have its id', async () => {
+    for (const id of IDS)
+      expect(await (await credentialsWith(async () => Buffer.from('{}'))).find(id)).toBeUndefined();
+    expect(await (await credentialsWith(silent)).find('not an id')).toBeUndefined();
+  });
+
+  test('leaves a key of another format to Spinifex while no node answers', async () => {
+    const clock = new TestClock({ startMs: 1_000_000 });
+    const keys = new RemoteAccessKeys({ ask: silent }, { read: async () => undefined }, clock);
+    expect(await keys.find('AKIAOFSPINIFEX')).toBeUndefined();
+  });
 });
