@@ -21,8 +21,10 @@ export class PressureCheck {
   checkUnparsed({ method, url = '/', headers }: IncomingMessage, response: ServerResponse): boolean {
     // A false claim gains nothing but the check of its signature.
     if (this.#systemClaims.some((claim) => headers.authorization?.startsWith(claim) === true)) return false;
-    // Every S3 operation that withdraws access changes a sub-resource.
-    if ((method === 'PUT' || method === 'DELETE') && url.includes('?')) return true;
+    // Every S3 operation that withdraws access changes a sub-resource. Anonymous callers are not exempt.
+    const changesSubResource = (method === 'PUT' || method === 'DELETE') && url.includes('?');
+    if (changesSubResource && (headers.authorization !== undefined || url.includes('Signature=')))
+      return true;
     this.check(response);
     return false;
   }

@@ -45,3 +45,13 @@ test('a revocation passes the gateway, but another change of a bucket does not',
   await gateway.close();
   expect(outcomes).toEqual(['SignatureDoesNotMatch', 'SlowDown']);
 });
+
+test('an anonymous request is no revocation', async () => {
+  const gateway = await startGateway({ pressure: () => 'memory' });
+
+  const reply = await fetch(`${gateway.endpoint}/photos?policy`, { method: 'DELETE' });
+  const text = await reply.text();
+
+  await gateway.close();
+  expect(text).toContain('<Code>SlowDown</Code>');
+});
