@@ -19,12 +19,10 @@ import type { OperationHandler } from '../../net/bus/rpc/operation.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import { operationNames, operations, type ReplyOf } from '../../contracts/operations.ts';
 import { validateRequest } from '../../contracts/validators.ts';
-import { PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { BusCallers } from '../../s3/service/access/bus-callers.ts';
-import { isRevocable } from '../../s3/service/access/current-view.ts';
-import { requireValidSessions } from '../../s3/service/access/session-guard.ts';
+import { fencedOperations } from '../../s3/service/fenced-operations.ts';
 import type { OperationTable, ServiceParts } from '../../s3/service/handler.ts';
 import {
   IdempotencyStore,
@@ -224,37 +222,20 @@ function accountRemovalOf(
   };
 }
 
-/**
- * The service of a node whose metadata is fenced. It reports its status, so that an operator can see what
- * happened even after a restart, and refuses every other request that is addressed to it with the reason.
- */
+/** The service of a node whose metadata is fenced. */
 export function startFencedService(
   plan: ServerPlan & NodeReports,
   runtime: Runtime,
 ): Promise<OperationServer> {
-  const refuse: OperationHandler = async () => {
-    const { fenceReason } = await plan.metadata.status();
-    throw new PredastoreError('metadata-fenced', `metadata is fenced: ${fenceReason}`);
-  };
-  const configuredPrincipals = principalsOf(plan.config.credentials);
-  // This node cannot confirm that a stored key or a session is still valid.
-  const reporting =
-    (report: () => Promise<object>): OperationHandler =>
-    async (call) =>
-      isRevocable({ configuredPrincipals }, call.context)
-        ? refuse(call)
-        : { result: { ...(await report()) } };
-  const state = reporting(() => plan.adminStatus());
-  const health = reporting(() => plan.adminHealth());
-  const refusals = Object.fromEntries(operationNames.map((name) => [name, refuse])) as OperationTable;
   const parts = {
     ...plan.identities,
     everyAccountPrincipals: new Set<string>(),
+    configuredPrincipals: principalsOf(plan.config.credentials),
     region: plan.config.region,
     nowMs: () => runtime.clock.nowMs(),
+    metadata: plan.metadata,
   };
-  const table = { ...refusals, AdminStatus: state, AdminHealth: health };
-  return serve(plan, requireValidSessions(parts, table), runtime);
+  return serve(plan, fencedOperations(parts, plan), runtime);
 }
 
 /** Serves on the cluster's own NATS system, and on the shared one if there is one. */
