@@ -13,8 +13,9 @@
 //       between two periodic checks.
 //   R4. At the limit of the disks, edits are refused like new objects. Other changes and deletions never
 //       are, because only they can free a disk.
-//   R5. A commit that an operator makes to withdraw access is never refused. While edits are refused, a
-//       tenant's is charged to a small allowance. Tenants leave the end of the reserve to the operators.
+//   R5. A commit that an operator makes to withdraw access is never refused. If R1 refuses a tenant's
+//       commit for that purpose, it is charged to a small allowance instead. Tenants leave the end of the
+//       reserve to the operators.
 
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
 import { METADATA_LOW_FRACTION as LOW, MIB } from '../../base/core/limits.ts';
@@ -35,7 +36,7 @@ const REFUSAL_MS = 30_000;
 /** What a message takes in addition to its subject and payload: headers and frame. */
 const MESSAGE_OVERHEAD_BYTES = 160;
 const LOOK_AFTER_BYTES_MIN = 256 * 1024;
-/** What the revocations of one allowance may commit through this node, until edits are accepted again. */
+/** What the revocations of one allowance may commit through this node, until changes are accepted again. */
 const ALLOWANCE_BYTES = MIB;
 /** A small record is charged this much, because its subject also takes memory. */
 const CHARGE_BYTES_MIN = 1024;
@@ -168,11 +169,14 @@ export class MetadataCapacity {
   }
 
   /** Throws if R5 refuses a commit, and otherwise charges it. Omit `bytes` if it has been charged. */
-  requireForRevocation(revoker: Revoker, bytes?: number): void {
-    if (revoker === 'operator' || !this.refuses('edit')) return;
+  requireForRevocation(revoker: Revoker, use: 'change' | 'deletion', bytes?: number): void {
+    if (revoker === 'operator' || !this.refuses(use)) return;
     const chargedBytes = this.#chargedBytes.get(revoker.allowance) ?? 0;
     if (this.#isLeftToOperators || (bytes !== undefined && chargedBytes >= ALLOWANCE_BYTES))
-      throw new PredastoreError('metadata-full', 'only operators can withdraw access until there is room');
+      throw new PredastoreError(
+        'metadata-full',
+        'there is no room for more metadata; an operator can still revoke access',
+      );
     if (bytes !== undefined)
       this.#chargedBytes.set(revoker.allowance, chargedBytes + Math.max(bytes, CHARGE_BYTES_MIN));
   }
@@ -230,7 +234,7 @@ export class MetadataCapacity {
     this.#isLeftToOperators = readings.some(
       (reading) => reading.of !== 'memory' && fullnessOf(reading) >= FULLNESS_MAX.revocation,
     );
-    if (!this.refuses('edit')) this.#chargedBytes.clear();
+    if (!this.refuses('change')) this.#chargedBytes.clear();
     this.#lookAfterBytes = Math.max(LOOK_AFTER_BYTES_MIN, Math.min(...readings.map(bytesToNextMark)) / 2);
     this.#judge();
   }

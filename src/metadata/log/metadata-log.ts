@@ -234,7 +234,7 @@ export class MetadataLog {
     const { room, feed, disclosures, clock } = this.#options;
     const { revoker } = room;
     if (revoker === undefined) requireRoom(room, commits);
-    else room.requireForRevocation(revoker, bytesOf(commits));
+    else room.requireForRevocation(revoker, useOf(commits), bytesOf(commits));
     this.#commits += 1;
     const messageId = `${this.#instance}.${this.#commits.toString(36)}`;
     const subjects = commits.map(({ subject }) => subject);
@@ -305,7 +305,7 @@ export class MetadataLog {
     // The stream may have filled up while the commit waited, or while its group was refused.
     if (pending.tries === 0 || (pending.sharesGuard && !attempt.isUnsure)) {
       if (revoker === undefined) requireRoom(room, places);
-      else room.requireForRevocation(revoker);
+      else room.requireForRevocation(revoker, useOf(places));
     }
     pending.sharesGuard = false;
     pending.groupsLeft = 0;
@@ -609,8 +609,12 @@ function messageFor({ subject, record, note, wasAbsent, beginsPair, over, asOf }
  * metadata-capacity.ts).
  */
 function requireRoom(room: LogOptions['room'], commits: readonly Omit<Commit, 'expected'>[]): void {
-  const use = commits.some(({ record }) => record === undefined) ? 'deletion' : 'change';
+  const use = useOf(commits);
   if (room.refuses(use) && !commits.every(({ subject }) => isOwnNote(subject))) room.require(use);
+}
+
+function useOf(commits: readonly Omit<Commit, 'expected'>[]): 'change' | 'deletion' {
+  return commits.some(({ record }) => record === undefined) ? 'deletion' : 'change';
 }
 
 function bytesOf(commits: readonly Commit[]): number {

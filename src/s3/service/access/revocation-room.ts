@@ -3,6 +3,9 @@
 // The exemption covers every commit that the operation makes. It is unlimited for operators. Tenants have an
 // allowance, because a policy or an ACL that replaces another may just as well grant access
 // (metadata/log/metadata-capacity.ts).
+//
+// A client may change the ACLs of any number of objects, which could fill JetStream and stop reads too. Those
+// changes therefore have a separate allowance in every account, including that of the operators.
 
 import { operations } from '../../../contracts/operations.ts';
 import type { MetadataCapacity, Revoker } from '../../../metadata/log/metadata-capacity.ts';
@@ -27,9 +30,11 @@ export function withRevocationRoom(
 
 /** A key with a policy cannot use up the allowance of the keys that could revoke it. */
 async function revokerOf(parts: OperatorParts, { context, operation }: OperationCall): Promise<Revoker> {
+  const account = context.accountId ?? '';
+  if (operation === 'PutObjectAcl') return { allowance: `${account} objects` };
   // Only operators get this far with an admin operation.
   if (operation.startsWith('Admin') || (await isOperator(parts, context, operation))) return 'operator';
   const identity = await identityOf(parts, context);
   const hasAllRights = identity !== undefined && identity.policies === undefined;
-  return { allowance: `${context.accountId ?? ''} ${hasAllRights ? 'owner' : 'limited'}` };
+  return { allowance: `${account} ${hasAllRights ? 'owner' : 'limited'}` };
 }

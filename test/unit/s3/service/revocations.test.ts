@@ -12,6 +12,7 @@ import { Admission } from '../../../../src/net/admission/admission.ts';
 import { permitFor } from '../../../../src/net/bus/rpc/operation-parts.ts';
 import { GatewayLimit } from '../../../../src/s3/rate-limits/gateway-limit.ts';
 import { RateLimiter } from '../../../../src/s3/rate-limits/rate-limiter.ts';
+import { fencedOperations } from '../../../../src/s3/service/fenced-operations.ts';
 import { IdempotencyStore } from '../../../../src/s3/service/idempotency/idempotency-store.ts';
 import { requestPipeline } from '../../../../src/s3/service/pipeline.ts';
 import { ACCOUNT, OTHER_ACCOUNT, outcomeOf, ServiceBench } from '../../../support/service-bench.ts';
@@ -98,6 +99,7 @@ function storeBench(recordBytes = 100) {
     room,
     stream,
     handler,
+    commit,
     ask: (name, context = callerOf(name)) => table[name](callOf(name, context)),
     fill: (of, fullness) => {
       const reserveBytes = of === 'disk' ? Infinity : 100 * MIB;
@@ -139,10 +141,32 @@ describe('without room for metadata', () => {
     const { fill, ask } = storeBench();
     await fill('stream', 1.96);
     expect(await exceptions(WITHDRAWING, 'metadata-full', ask)).toEqual(WITHDRAWING.filter(isAdmin));
-    expect(await exceptions(WITHDRAWING, 'ok', (name) => ask(name, owner(OPERATOR)))).toEqual([]);
+    const asOperator = (name) => ask(name, owner(OPERATOR));
+    expect(await exceptions(WITHDRAWING, 'ok', asOperator)).toEqual(['PutObjectAcl']);
   });
 
-  test.each(['memory', 'stream', 'disk'])('a key uses up only its own allowance of the %s', async (of) => {
+  test('no allowance limits a commit for which there is room', async () => {
+    const { room, fill, ask, commit } = storeBench(20_000);
+    const flood = Array.from({ length: 200 }, () => 'PutBucketPolicy');
+    await fill('disk', 2);
+    expect(await exceptions(flood, 'ok', ask)).toEqual([]);
+    await fill('stream', 1.7);
+    const revoking = (record) => room.revoking({ allowance: 'one' }, () => commit('k.KEY', record));
+    await revoking(Buffer.alloc(MIB));
+    expect(await outcomeOf(revoking(Buffer.alloc(1)))).toBe('metadata-full');
+    expect(await outcomeOf(revoking(undefined))).toBe('ok');
+  });
+
+  test.each([ACCOUNT, OPERATOR])('the object ACLs of %s leave room to revoke a key', async (account) => {
+    const { fill, ask, stream } = storeBench(20_000);
+    await fill('stream', 1.7);
+    const flood = Array.from({ length: 200 }, () => 'PutObjectAcl');
+    await exceptions(flood, 'ok', (name) => ask(name, owner(account)));
+    expect(stream.bytes).toBeLessThan(1.1 * MIB);
+    expect(await outcomeOf(ask('UpdateAccessKey', owner(account)))).toBe('ok');
+  });
+
+  test.each(['memory', 'stream'])('a key uses up only its own allowance of the %s', async (of) => {
     const { fill, ask, stream } = storeBench(20_000);
     await fill(of, 1.7);
     const flood = Array.from({ length: 200 }, () => outcomeOf(ask('PutBucketPolicy', LIMITED)));
@@ -232,6 +256,18 @@ describe('a node that is cut off', () => {
   test("serves repairs to a key of the configuration, and to the cluster's NATS credentials", async () => {
     expect(await exceptions(REPAIRS, 'ok', as(overHttp('configured')))).toEqual([]);
     expect(await exceptions(ADMIN, 'ok', as({}))).toEqual([]);
+  });
+
+  test.each([
+    ['a stored key', overHttp('stored'), []],
+    ['a key of the configuration', overHttp('configured'), ['AdminHealth', 'AdminStatus']],
+    ["the cluster's NATS credentials", {}, ['AdminHealth', 'AdminStatus']],
+  ])('and fenced reports only to those who cannot be revoked: %s', async (_, context, served) => {
+    const metadata = { status: async () => ({ fenceReason: 'planted' }) };
+    const report = async () => ({});
+    const fenced = fencedOperations({ ...parts, metadata }, { adminStatus: report, adminHealth: report });
+    const ask = (name) => fenced[name](callOf(name, context));
+    expect((await exceptions(operationNames, 'metadata-fenced', ask)).sort()).toEqual(served);
   });
 });
 
