@@ -41,7 +41,7 @@ const KNOWN = {
 };
 const STRANGE = {
   // MinIO lets some actions of other services imply those of S3.
-  actions: ['s3tables:GetTableData', 'future:Read', 's3:FutureAction'],
+  actions: ['s3express:CreateSession', 'future:Read', 's3:FutureAction'],
   resources: [
     ...['**', '**', 'arn:aws:s3tables:::bucket/*', 'arn:minio:kms:::*', 'arn:aws-cn:s3:::web-logs/*'],
     ...['arn:*', 'arn:aws:s3:eu-west-1::web-logs/*', 'web-logs/*', `${S3}web-logs/\${aws:Future}/*`],

@@ -75,6 +75,12 @@ describe.each([...OF_MINIO, ['a bucket of another store', ofBucket(portablePolic
       expect(granting.listed).toMatch(/grants less or nothing|were left out/);
     });
 
+    test.each(['admin:*', 'kms:*', 'sts:AssumeRole', 's3tables:*'])('denies no S3 action for %s', (other) => {
+      const denying = (...Action) => translate([READ, { ...NO_READ, Action }]).policy;
+      const policies = [denying(other), denying(other, 's3:PutObject'), denying(other, 's3:GetObject')];
+      expect(policies.map((policy) => allows(policy))).toEqual([true, true, false]);
+    });
+
     test('keeps the known entries beside an unknown one', () => {
       const Action = [...READ.Action, 's3:ReadObject'];
       const { policy, listed } = translate([{ ...READ, Action, Resource: [...READ.Resource, 'other'] }]);

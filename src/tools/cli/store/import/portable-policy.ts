@@ -13,6 +13,7 @@ import { Pattern } from '../../../../auth/policy/pattern.ts';
 import { S3Error } from '../../../../contracts/s3-errors.ts';
 import { quoted } from './identities/archived-json.ts';
 import type { Difference, ListDifference } from './identities/differences.ts';
+import { isOfOtherApi } from './identities/minio-actions.ts';
 import { allOf } from './identities/minio-export.ts';
 import { unknownFields, UnknownParts, type EntryKind } from './unknown-parts.ts';
 
@@ -27,6 +28,7 @@ const ACTIONS: EntryKind = {
   noun: 'action',
   translate: (action) =>
     /^(\*$|s3:)/i.test(action) && actionsNamedBy(action).length > 0 ? action : undefined,
+  matchesNothing: isOfOtherApi,
   widen: () => ['*'],
 };
 
@@ -187,7 +189,7 @@ function isDeny({ Effect }: Statement): boolean {
   return Effect === 'Deny';
 }
 
-function namesCaller(statement: Statement): boolean {
+function namesCaller({ Action: _named, NotAction: _excluded, ...statement }: Statement): boolean {
   const principal = JSON.stringify(statement['Principal'] ?? null);
   const isEverybody = ['"*"', '{"AWS":"*"}', '{"AWS":["*"]}'].includes(principal);
   return !isEverybody || ABOUT_CALLER.test(JSON.stringify(statement));

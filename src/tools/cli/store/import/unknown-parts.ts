@@ -12,6 +12,8 @@ export interface EntryKind {
   readonly noun: string;
   /** Returns undefined if the entry is not understood. */
   translate(entry: string): string | undefined;
+  /** Whether an entry without a translation is known to match no request. */
+  matchesNothing?(entry: string): boolean;
   /** Entries that together match all that this one could mean. */
   widen(entry: string): readonly string[];
 }
@@ -49,7 +51,12 @@ export class UnknownParts {
       written.flatMap((entry) => {
         const exact = kind.translate(entry);
         if (exact !== undefined) return exact;
-        this.#report(`its ${kind.noun} ${quoted(entry)}`);
+        const part = `its ${kind.noun} ${quoted(entry)}`;
+        if (kind.matchesNothing?.(entry) === true) {
+          this.#list(DIFFERENCES.otherApi(this.#title, part));
+          return [];
+        }
+        this.#report(part);
         return mayWiden ? kind.widen(entry) : [];
       });
     if (included.length > 0)

@@ -38,6 +38,8 @@ export const DIFFERENCES = {
     loss(
       `A Deny of ${policy} applies more widely, because ${part} does not mean the same here. Change the policy at the source and import again.`,
     ),
+  otherApi: (policy: string, part: string) =>
+    note(`A statement of ${policy} was copied without ${part}, which concerns no S3 request.`),
   notResource: loss(
     `A NotResource became a Deny, which also overrides the other Allow statements for those resources. ${REWRITE}.`,
   ),
@@ -66,7 +68,7 @@ export const DIFFERENCES = {
     'The policy has a condition on aws:SourceIp. MinIO believed the header X-Forwarded-For, so check which addresses the nodes see behind a proxy.',
   ),
   administration: note(
-    'The admin:, kms: and sts: actions are not imported, and no imported user is an administrator. For one, run: predastore key add',
+    'The admin: actions and others outside S3 are not imported, and no imported user is an administrator. For one, run: predastore key add',
   ),
   replication: note(
     'The rights to configure replication and to write replicas are not imported. For a replicating site, run: predastore key add --replication',

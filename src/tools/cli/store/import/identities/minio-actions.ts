@@ -18,9 +18,9 @@ const ACTIONS = [
   'RestoreObject',
 ].flatMap((line) => line.split(' ').map((name) => `s3:${name}`));
 
-/** Whether an action is of MinIO's other APIs, which decide no S3 request. */
+/** Whether an action belongs to another API of the source, and therefore decides no S3 request. */
 export function isOfOtherApi(pattern: string): boolean {
-  return /^(admin|kms|sts):/.test(pattern);
+  return /^(admin|iam|kms|s3tables|sns|sts):/.test(pattern);
 }
 
 /** Whether a pattern matches any S3 action of MinIO. Case matters there. */

@@ -17,6 +17,7 @@ import { planAllowances, SharedEffort, stepsFor } from './archive-limits.ts';
 import { quoted } from './archived-json.ts';
 import { DIFFERENCES, type Difference, type ListDifference } from './differences.ts';
 import { inlinePolicyOf } from './inline-policy.ts';
+import { isOfOtherApi } from './minio-actions.ts';
 import type { MinioCaller } from './minio-conditions.ts';
 import {
   allOf,
@@ -269,7 +270,7 @@ function translate(layers: PolicyLayers, effort: Effort): Translation {
 function allowsAdministration({ Statement }: MinioPolicy): boolean {
   return allOf(Statement).some(
     ({ Effect, Action }) =>
-      Effect === 'Allow' && allOf(Action).some((one) => /^(admin:|kms:|sts:|\*$)/.test(one)),
+      Effect === 'Allow' && allOf(Action).some((one) => one === '*' || isOfOtherApi(one)),
   );
 }
 
