@@ -43,7 +43,7 @@ async function start(isMinio = false) {
   const ask = async (name, request, asked) => (await bench.ask(name, { Bucket, ...request }, asked)).result;
   for (const Key of 'abc') await ask('PutObject', { Key }, { body: 'x' });
   const noted = new Map();
-  const world = { ask, atSource: {}, failed: [], beforeStep: () => undefined };
+  const world = { ask, atSource: {}, failed: [], reasons: [], beforeStep: () => undefined };
   const call = (method) => async (request) => {
     if (!method.startsWith('get')) world.beforeStep(method);
     return ask(method[0].toUpperCase() + method.slice(1), request);
@@ -67,7 +67,11 @@ async function start(isMinio = false) {
     },
     paused: () => undefined,
   };
-  const items = { list: ({ subject }) => report.fail(subject) };
+  const list = ({ subject }, reason) => {
+    world.reasons.push(reason);
+    return report.fail(subject);
+  };
+  const items = { list };
   const parts = { source: { setting, isMinio }, journal, report, items, skipped: [], overwrites: false };
   /** What an anonymous caller or a browser can use. */
   world.access = async () => {
@@ -81,7 +85,7 @@ async function start(isMinio = false) {
   };
   /** Resolves with the access while the objects are copied. */
   world.run = async (atSource, { objects = ONLY_COPIES, meanwhile, ...more } = {}) => {
-    Object.assign(world, { atSource, failed: [] });
+    Object.assign(world, { atSource, failed: [], reasons: [] });
     const settings = new BucketSettings({ ...parts, ...more }, store, Bucket);
     await settings.copyBeforeObjects();
     if (meanwhile !== undefined) {
@@ -261,4 +265,70 @@ test.each([
   expect([await world.access(), world.failed]).toEqual(['', [name]]);
   await world.run(after);
   expect([await world.access(), world.failed]).toEqual(['a', []]);
+});
+
+describe('a Deny in a policy that this cluster refuses', () => {
+  const NO_DELETION = statement('Deny', ['a'], { Action: 's3:DeleteObject' });
+  const deletion = (world) => outcomeOf(world.ask('DeleteObject', { Key: 'a' }));
+  const UNSTORABLE = [
+    ['names a user of Ceph', { ...NO_DELETION, Principal: { AWS: ['arn:aws:iam:::user/bob'] } }],
+    ['has an action without a resource', { ...NO_DELETION, Action: ['s3:DeleteObject', 's3:ListBucket'] }],
+    ['is too large', statement('Deny', ['a', ...Array.from({ length: 900 }, (_, at) => `folder-${at}`)])],
+  ];
+
+  test.each(UNSTORABLE)('stops the copying if it %s, after the grants are withdrawn', async (_, denial) => {
+    for (const before of [{}, open('b')]) {
+      const world = await start();
+      await world.run(before);
+      await expect(world.run(policy(ALL, denial))).rejects.toThrow(/not copied.*put-bucket-policy/);
+      expect(await world.access()).toBe('');
+    }
+  });
+
+  test.each(UNSTORABLE)('is left to an operator who skips or replaces it, if it %s', async (_, denial) => {
+    const world = await start();
+    await world.run(policy(denial), { skipped: ['policy'] });
+    await world.ask('PutBucketPolicy', { Policy: policy(NO_DELETION).policy });
+    await world.run(policy(denial));
+    expect(await deletion(world)).toBe('AccessDenied');
+  });
+
+  test('stays if only the Allow statements are refused', async () => {
+    const blocked = { ...policy(ALL, NO_DELETION), ...block('BlockPublicPolicy') };
+    for (const atSource of [blocked, policy({ ...ALL, Sid: 'x'.repeat(30_000) }, NO_DELETION)]) {
+      const world = await start();
+      await world.run(atSource);
+      expect([await world.access(), await deletion(world)]).toEqual(['', 'AccessDenied']);
+    }
+  });
+
+  test('stops the copying if the key may not write it, unless it is only for anonymous callers', async () => {
+    const outcomes = [];
+    for (const isMinio of [false, true]) {
+      const world = await start(isMinio);
+      world.beforeStep = (step) => {
+        if (step === 'putBucketPolicy') throw new S3Error('AccessDenied');
+      };
+      outcomes.push(await world.run(policy(ALL, statement('Deny', ['a']))).catch(({ message }) => message));
+    }
+    expect(outcomes).toEqual([expect.stringContaining('not copied'), '']);
+  });
+});
+
+test('a new Deny of every action refuses reads at once, whichever key its condition tests', async () => {
+  const world = await start();
+  world.access = () => outcomeOf(world.ask('HeadObject', { Key: 'a' }));
+  const Condition = { StringNotEquals: { 's3:prefix': 'open/' } };
+  const during = await world.run(policy(statement('Deny', ['a'], { Action: 's3:*', Condition })));
+  expect([during, await world.access()]).toEqual(['AccessDenied', 'AccessDenied']);
+});
+
+test('a widened Deny is listed even if it refuses the key of the import', async () => {
+  const denial = statement('Deny', [], { Action: 's3:NewAction', Resource: '*' });
+  const widened = expect.stringContaining('applies more widely');
+  const [alone, besideAllow] = [await start(), await start()];
+  for (const world of [alone, besideAllow]) world.access = () => undefined;
+  await alone.run(policy(denial));
+  await besideAllow.run(policy(ALL, denial));
+  expect([alone.reasons, besideAllow.reasons[0]]).toEqual([[widened], widened]);
 });

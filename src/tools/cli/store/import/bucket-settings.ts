@@ -227,13 +227,14 @@ export class BucketSettings {
       if (value !== undefined) this.#parts.report.countSetting(this.#bucket, name);
     }
     await this.#copies.note(wanted, true);
-    if (isNew) await this.#announceIfPublic(wanted);
     if (leftOut !== undefined) await this.#leave(name, leftOut);
+    // This comes last, because the new policy may refuse its requests.
+    if (isNew) await this.#announceIfPublic(wanted);
   }
 
   /** The source may have blocked public access for its whole account, which no bucket setting shows. */
   async #announceIfPublic({ name, value }: Wanted): Promise<void> {
-    if (name !== 'policy' || value === undefined) return;
+    if (name !== 'policy' || typeof value !== 'string' || !allowsAnything(value)) return;
     if (await this.#isPublic()) this.#parts.report.addPublicBucket(this.#bucket);
   }
 

@@ -7,7 +7,7 @@ import { parseXml } from '../../../../s3/gateway/xml-parser.ts';
 import type { RequestOf } from '../../../../contracts/operations.ts';
 import type { Store } from '../../../../net/client/index.ts';
 import { anonymousPolicyOf } from './anonymous-policy.ts';
-import { interimPolicy } from './interim-policy.ts';
+import { interimPolicy, missingDenial } from './interim-policy.ts';
 import { onlyDenials, portablePolicy, withSortedLists } from './portable-policy.ts';
 
 export interface Parsed<T> {
@@ -20,6 +20,8 @@ export interface Parsed<T> {
 export interface Interim<T> {
   /** The value while objects are copied. With `wanted` undefined, it is `here` without what that grants. */
   between(here: T | undefined, wanted: T | undefined, bucket: string): T | undefined;
+  /** Why objects must not be copied although the import has tried to write the interim value. */
+  missingLimit?(here: T | undefined, wanted: T, bucket: string): string | undefined;
 }
 
 export interface Setting<T = unknown> {
@@ -210,7 +212,7 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   }),
   policy: setting<string>({
     query: 'policy',
-    order: { between: interimPolicy },
+    order: { between: interimPolicy, missingLimit: missingDenial },
     whenSkipped: 'read',
     normalize: withSortedLists,
     parse: portablePolicy,

@@ -3,6 +3,7 @@
 // Invariants:
 //   1. It changes only the settings that the import may replace.
 //   2. It throws if an earlier copy of a setting may still give more access than the source does.
+//   3. It throws if this cluster does not take a limit that the objects have at the source.
 
 import { isDeepStrictEqual } from 'node:util';
 import { PredastoreError } from '../../../../base/core/errors.ts';
@@ -82,7 +83,32 @@ async function writeInterim(
   if ((value ?? known) === undefined) return false;
   const here = await copies.get(setting);
   if (!copies.mayReplace(wanted, here, known) || isWritten(wanted, here, known)) return false;
-  const interim = order.between(here, value, copies.bucket);
+  const isFinal = await replace(copies, wanted, here, order).catch(async (error: unknown) => {
+    if (isRefusal(error)) await requireLimits(copies, wanted, order);
+    throw error;
+  });
+  if (!isFinal) await requireLimits(copies, wanted, order);
+  return isFinal;
+}
+
+async function requireLimits(
+  copies: SettingCopies,
+  { setting, value }: Wanted,
+  order: Interim<unknown>,
+): Promise<void> {
+  if (value === undefined || order.missingLimit === undefined) return;
+  const missing = order.missingLimit(await copies.get(setting), value, copies.bucket);
+  if (missing !== undefined) throw new PredastoreError('peer-rejected', missing);
+}
+
+/** Writes the interim value. If this cluster refuses that, it removes what `here` grants. */
+async function replace(
+  copies: SettingCopies,
+  wanted: Wanted,
+  here: unknown,
+  order: Interim<unknown>,
+): Promise<boolean> {
+  const interim = order.between(here, wanted.value, copies.bucket);
   if (isDeepStrictEqual(interim, here)) return false;
   try {
     return await write(copies, wanted, interim);
