@@ -1,5 +1,6 @@
 // Classifies the actions of an admin operation. Many of these operations both report and change, and the
-// request says which. The log of administrative changes names the action, and omits the reads.
+// request says which. The log of administrative changes names the action, and omits the reads. A full
+// metadata store still accepts the withdrawals (s3/service/access/revocation-room.ts).
 //
 // Invariants:
 //   1. The name of an action comes from the declaration, never from the request, so it is safe to log.
@@ -7,8 +8,8 @@
 
 type Request = Readonly<Record<string, unknown>>;
 
-/** A read changes nothing in the cluster. */
-export type Effect = 'read' | 'change';
+/** A read changes nothing in the cluster. A withdrawal is a change that can take access away. */
+export type Effect = 'read' | 'change' | 'withdrawal';
 
 export interface Actions {
   /** The effect of each action, by its name. */

@@ -1,6 +1,7 @@
 // Defines `operation()`, which declares an operation once, in operations/. NATS subjects, schemas, types,
 // validators, HTTP routes and permissions all derive from that declaration.
 
+import { assert } from '../base/core/assert.ts';
 import { singleAction, type Actions } from './admin-actions.ts';
 import type { S3ErrorCode } from './s3-errors.ts';
 import { object, type Fitting, type Members, type Shape } from './shape.ts';
@@ -44,7 +45,8 @@ interface OwnTraits {
   readonly grantsAccess?: true | undefined;
   /**
    * It can take access away, so it is not refused for lack of space or under load
-   * (s3/service/access/revocation-room.ts, net/admission/revocation-passes.ts).
+   * (s3/service/access/revocation-room.ts, net/admission/revocation-passes.ts). An operation with `actions`
+   * does not declare it, but gives those actions the effect `withdrawal`.
    */
   readonly withdrawsAccess?: true | undefined;
   /**
@@ -164,7 +166,7 @@ export function operation<const Name extends string, const D extends Declaration
   declaration: D,
 ): DeclaredOperation<Name, D> {
   const { subject = `s3.${name.toLowerCase()}`, everyNode, about, support, errors, action } = declaration;
-  const { returnsSecret, grantsAccess, withdrawsAccess, ignoresUnknown, namesRegion } = declaration;
+  const { returnsSecret, grantsAccess, ignoresUnknown, namesRegion } = declaration;
   const description: DescribedOperation<Name> = {
     name,
     about,
@@ -180,7 +182,7 @@ export function operation<const Name extends string, const D extends Declaration
     direct: declaration.direct ?? false,
     returnsSecret,
     grantsAccess,
-    withdrawsAccess,
+    withdrawsAccess: mayWithdraw(name, declaration),
     ignoresUnknown,
     namesRegion,
     takesBody: declaration.takesBody ?? false,
@@ -198,10 +200,17 @@ export function operation<const Name extends string, const D extends Declaration
 }
 
 /** The only action of `AdminRevokeKey` is `revoke-key`. */
-function actionsOf(name: string, { actions, kind }: Declaration): Actions {
+function actionsOf(name: string, { actions, kind, withdrawsAccess }: Declaration): Actions {
+  const change = withdrawsAccess === true ? 'withdrawal' : 'change';
   return (
-    actions ?? singleAction(kebabCase(name.replace(/^Admin/, '')), KINDS[kind].readOnly ? 'read' : 'change')
+    actions ?? singleAction(kebabCase(name.replace(/^Admin/, '')), KINDS[kind].readOnly ? 'read' : change)
   );
+}
+
+function mayWithdraw(name: string, { actions, withdrawsAccess }: Declaration): true | undefined {
+  if (actions === undefined) return withdrawsAccess;
+  assert(withdrawsAccess === undefined, `${name} declares its withdrawals only in its actions`);
+  return Object.values(actions.effects).includes('withdrawal') || undefined;
 }
 
 function nodeSubjectOf(subject: string): string {

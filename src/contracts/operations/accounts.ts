@@ -112,7 +112,6 @@ export const adminUsers = operation('AdminUsers', {
 
 export const adminAddUser = operation('AdminAddUser', {
   kind: 'change',
-  withdrawsAccess: true,
   grantsAccess: true,
   returnsSecret: true,
   about:
@@ -128,6 +127,10 @@ export const adminAddUser = operation('AdminAddUser', {
     'ServiceUnavailable',
     'TooManyBuckets',
   ],
+  actions: {
+    effects: { 'add-user': 'change', 'update-user': 'withdrawal' },
+    select: ({ update }) => (update === true ? 'update-user' : 'add-user'),
+  },
   request: {
     name: userName,
     buckets,
@@ -159,7 +162,6 @@ export const adminAddUser = operation('AdminAddUser', {
 
 export const adminImportUser = operation('AdminImportUser', {
   kind: 'change',
-  withdrawsAccess: true,
   grantsAccess: true,
   about:
     'Creates or updates the IAM user for one access key of MinIO. As at MinIO, bucket policies grant that user nothing, and ListBuckets shows it the buckets that it may use. It changes no other user or key, and a repeated request changes nothing.',
@@ -175,7 +177,8 @@ export const adminImportUser = operation('AdminImportUser', {
     'ServiceUnavailable',
   ],
   actions: {
-    effects: { 'dry-run': 'read', import: 'change', deactivate: 'change' },
+    // An import may narrow a policy or replace a secret. Its handler checks the space for new users and keys.
+    effects: { 'dry-run': 'read', import: 'withdrawal', deactivate: 'withdrawal' },
     select: ({ dry_run: isDryRun, user }) => {
       if (isDryRun === true) return 'dry-run';
       return user === undefined ? 'deactivate' : 'import';

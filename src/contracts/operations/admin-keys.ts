@@ -78,17 +78,17 @@ export const adminCreateKey = operation('AdminCreateKey', {
 
 export const adminKms = operation('AdminKms', {
   kind: 'change',
-  withdrawsAccess: true,
   about: 'Lists or changes the KMS keys that encrypt objects (SSE-KMS).',
   subject: 's3.admin.kms',
   errors: ['InsufficientStorage', 'InvalidRequest', 'NotImplemented', 'ServiceUnavailable'],
   actions: namedActions({
     create: 'change',
     rotate: 'change',
-    disable: 'change',
+    disable: 'withdrawal',
     enable: 'change',
-    delete: 'change',
-    restore: 'change',
+    delete: 'withdrawal',
+    // It grants nothing, because the key stays disabled. Refusing it would let the deletion destroy data.
+    restore: 'withdrawal',
   }),
   request: {
     action: oneOf(

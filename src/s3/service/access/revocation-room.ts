@@ -1,12 +1,13 @@
 // Lets an operation that withdraws access commit while the metadata store refuses other changes.
 //
-// The exemption covers every commit that the operation makes. It is unlimited for operators. Tenants have an
-// allowance, because a policy or an ACL that replaces another may just as well grant access
-// (metadata/log/metadata-capacity.ts).
+// The exemption covers every commit that the operation makes. In an admin operation with several actions, it
+// applies only to the withdrawals. It is unlimited for operators. Tenants have an allowance, because a policy
+// or an ACL that replaces another may just as well grant access (metadata/log/metadata-capacity.ts).
 //
 // A client may change the ACLs of any number of objects, which could fill JetStream and stop reads too. Those
 // changes therefore have a separate allowance in every account, including that of the operators.
 
+import { selectAction } from '../../../contracts/admin-actions.ts';
 import { operations } from '../../../contracts/operations.ts';
 import type { MetadataCapacity, Revoker } from '../../../metadata/log/metadata-capacity.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
@@ -22,9 +23,14 @@ export function withRevocationRoom(
   table: OperationTable,
 ): OperationTable {
   return mapHandlers(table, (handler, name) => {
-    if (operations[name].withdrawsAccess !== true) return handler;
+    const { withdrawsAccess, actions } = operations[name];
+    if (withdrawsAccess !== true) return handler;
+    const withdraws = ({ parameters }: OperationCall): boolean =>
+      actions === undefined || selectAction(actions, parameters).effect === 'withdrawal';
     return async (call) =>
-      room.isLow ? room.revoking(await revokerOf(parts, call), () => handler(call)) : handler(call);
+      room.isLow && withdraws(call)
+        ? room.revoking(await revokerOf(parts, call), () => handler(call))
+        : handler(call);
   });
 }
 

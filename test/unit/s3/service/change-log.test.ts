@@ -14,10 +14,15 @@ const byMember = (members) => Object.fromEntries(words(members).map((one) => [on
 const named = (actions, options) => ({ reads: [{}], changes: byValue('action', actions), options });
 
 /**
- * The operations that are declared as changes, and also have requests that change nothing. `options` has the
+ * The operations that are declared as changes, but have several actions or change nothing. `options` has the
  * members that cannot turn a read into a change, so a new member fails the test until it is classified.
  */
 const MIXED = {
+  AdminAddUser: {
+    reads: [],
+    changes: { 'add-user': { update: false }, 'update-user': { update: true } },
+    options: 'name buckets read_only account new_key',
+  },
   AdminClock: { reads: [{}], changes: { confirm: { confirm_ms: 0 } }, options: '' },
   AdminClusterLeases: { reads: [{}], changes: { set: { enabled: false } }, options: 'lease_ms' },
   AdminDisks: named('add drain remove replace set', 'node disk path kind force'),

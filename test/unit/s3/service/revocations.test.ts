@@ -5,6 +5,7 @@ import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { PredastoreError } from '../../../../src/base/core/errors.ts';
+import { selectAction } from '../../../../src/contracts/admin-actions.ts';
 import { operationNames, operations } from '../../../../src/contracts/operations.ts';
 import { MetadataCapacity } from '../../../../src/metadata/log/metadata-capacity.ts';
 import { MetadataLog } from '../../../../src/metadata/log/metadata-log.ts';
@@ -56,7 +57,20 @@ const arnOf = (account, key) => `arn:aws:iam::${account}:user/${key}`;
 const owner = (accountId) => ({ accountId });
 const LIMITED = { accountId: ACCOUNT, principalArn: arnOf(ACCOUNT, 'limited') };
 const isAdmin = (name) => operations[name].subject.startsWith('s3.admin.');
-const callOf = (operation, context) => ({ operation, context, parameters: {} });
+/** The operations in which the request decides whether access can be withdrawn. */
+const MIXED = {
+  AdminAddUser: { withdrawing: [{ update: true }], other: [{}, { update: false }, { new_key: true }] },
+  AdminImportUser: { withdrawing: [{}, { user: {} }], other: [{ dry_run: true }] },
+  AdminKms: {
+    withdrawing: names('disable delete restore').map((action) => ({ action })),
+    other: [{}, ...names('create rotate enable').map((action) => ({ action }))],
+  },
+};
+const callOf = (operation, context, parameters = MIXED[operation]?.withdrawing[0] ?? {}) => ({
+  operation,
+  context,
+  parameters,
+});
 const callerOf = (name) => (isAdmin(name) ? {} : owner(ACCOUNT));
 const refusal = (code) => () => Promise.reject(new PredastoreError(code, 'planted'));
 
@@ -100,7 +114,7 @@ function storeBench(recordBytes = 100) {
     stream,
     handler,
     commit,
-    ask: (name, context = callerOf(name)) => table[name](callOf(name, context)),
+    ask: (name, context = callerOf(name), parameters) => table[name](callOf(name, context, parameters)),
     fill: (of, fullness) => {
       const reserveBytes = of === 'disk' ? Infinity : 100 * MIB;
       reading = { of, limitBytes: 1000 * MIB, usedBytes: (900 + 100 * fullness) * MIB, reserveBytes };
@@ -127,6 +141,18 @@ describe('without room for metadata', () => {
     await fill(of, fullness);
     expect(await exceptions(WITHDRAWING, 'ok', ask)).toEqual([]);
     expect(await exceptions(OTHER_CHANGES, 'ok', ask)).toEqual(OTHER_CHANGES);
+  });
+
+  test.each(WITHDRAWING.filter(isAdmin))('%s is exempt only in the actions that withdraw', async (name) => {
+    const { fill, ask } = storeBench();
+    await fill('memory', 3);
+    const { withdrawing, other } = MIXED[name] ?? { withdrawing: [{}], other: [] };
+    const send = (parameters) => ask(name, {}, parameters);
+    expect(await exceptions(withdrawing, 'ok', send)).toEqual([]);
+    expect(await exceptions(other, 'ok', send)).toEqual(other);
+    const { actions } = operations[name];
+    const tried = [...withdrawing, ...other].map((parameters) => selectAction(actions, parameters).name);
+    expect(new Set(tried)).toEqual(new Set(Object.keys(actions.effects)));
   });
 
   test('revocations commit on full disks, and after the stream has refused another commit', async () => {
