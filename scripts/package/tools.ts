@@ -32,9 +32,12 @@ export function run(
     });
   } catch (error) {
     if (systemCodeOf(error) !== 'ENOENT') throw error;
-    throw new Error(`${program} was not found. CONTRIBUTING.md lists the programs that the build needs.`, {
-      cause: error,
-    });
+    throw new Error(
+      `${program} was not found. docs/internals/releases.md lists the programs that the build needs.`,
+      {
+        cause: error,
+      },
+    );
   }
 }
 
