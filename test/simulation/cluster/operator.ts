@@ -294,9 +294,10 @@ export class Operator {
 
   async #discard(command: string): Promise<void> {
     const site = this.#site;
-    const { stdout } = await site.run(site.console!, 'lost', 'list', '--json');
-    if (stdout === '') return;
-    await this.#events.lost(JSON.parse(stdout).objects);
+    const listing = await site.run(site.console!, 'lost', 'list', '--json');
+    // A command that fails may have printed a part of the list. The operator tries again later.
+    if (listing.code !== 0) return;
+    await this.#events.lost(JSON.parse(listing.stdout).objects);
     const { code, stderr } = await site.run(
       site.console!,
       ...command.split(' '),
