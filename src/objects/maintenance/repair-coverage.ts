@@ -20,6 +20,8 @@ const RETRY_MIN_MS = 1_000;
 const RETRY_MAX_MS = 10 * 60_000;
 /** A retry waits this many times the duration of the last walk, which bounds its share of the thread. */
 const RETRY_REST_FACTOR = 5;
+/** A walk that took longer than this for each blob has waited for a stalled disk, and needs no rest for that. */
+const WALK_MS_PER_BLOB_MAX = 20;
 /**
  * How long the writer of a degraded write has to add it to the journal, and how often the journal is asked.
  */
@@ -149,7 +151,7 @@ export class SweepCoverage {
   }
 
   #retryIfDue(): void {
-    const { running, completedPass, missing, crowded, walkMs, protection } = this.#parts.report();
+    const { running, completedPass, missing, crowded, blobs, walkMs, protection } = this.#parts.report();
     // A move of one node can change the moves of another, and only a later sweep sees the result.
     const left = missing + crowded + (protection?.toMove ?? 0);
     if (!running && left < this.#leftBefore) this.#retries = 0;
@@ -159,7 +161,8 @@ export class SweepCoverage {
       return;
     }
     this.#idleSinceMs ??= this.#tickMs;
-    const delayMs = Math.max(RETRY_MIN_MS * 2 ** this.#retries, walkMs * RETRY_REST_FACTOR);
+    const restMs = Math.min(walkMs, blobs * WALK_MS_PER_BLOB_MAX) * RETRY_REST_FACTOR;
+    const delayMs = Math.max(RETRY_MIN_MS * 2 ** this.#retries, restMs);
     if (delayMs > RETRY_MAX_MS || this.#tickMs - this.#idleSinceMs < delayMs) return;
     this.#retries += 1;
     this.#idleSinceMs = undefined;

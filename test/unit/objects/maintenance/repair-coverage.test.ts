@@ -17,7 +17,15 @@ afterEach(() => coverage.stop());
 
 function startCoverage({ isRepairEnabled = true } = {}) {
   const clock = new TestClock();
-  const report = { running: false, startedPass: 0, completedPass: 0, missing: 0, crowded: 0, walkMs: 0 };
+  const report = {
+    running: false,
+    startedPass: 0,
+    completedPass: 0,
+    missing: 0,
+    crowded: 0,
+    blobs: 0,
+    walkMs: 0,
+  };
   const node = {
     clock,
     requests: 0,
@@ -87,9 +95,16 @@ test('shards that could not be rebuilt are retried with backoff, and rarely wher
   await node.wait(70);
   expect(node.requests).toBe(1 + 6);
   coverage.invalidate('node 2 started');
-  node.sweep({ missing: 1, walkMs: 15 * 60_000 });
+  node.sweep({ missing: 1, blobs: 10_000_000, walkMs: 15 * 60_000 });
   await node.wait(70);
   expect(node.requests).toBe(1 + 6 + 1);
+});
+
+test('a disk that stalled during a short sweep does not delay the retry', async () => {
+  const node = startCoverage();
+  node.sweep({ missing: 1, blobs: 40, walkMs: 30_000 });
+  await node.wait(5);
+  expect(node.requests).toBe(1 + 1);
 });
 
 test('sweeps repeat while shards await a move to any node, and stop when none does', async () => {
