@@ -20,7 +20,7 @@ const RETRY_MIN_MS = 1_000;
 const RETRY_MAX_MS = 10 * 60_000;
 /** A retry waits this many times the duration of the last walk, which bounds its share of the thread. */
 const RETRY_REST_FACTOR = 5;
-/** A walk that took longer than this for each blob has waited for a stalled disk, and needs no rest for that. */
+/** Time beyond this for each blob was spent waiting for a stalled disk, and needs no rest. */
 const WALK_MS_PER_BLOB_MAX = 20;
 /**
  * How long the writer of a degraded write has to add it to the journal, and how often the journal is asked.
