@@ -10,6 +10,7 @@
 
 import { jetstream } from '@nats-io/jetstream';
 import { Kvm, type KvEntry } from '@nats-io/kv';
+import { TimeoutError } from '@nats-io/transport-node';
 import { isPredastoreError, messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import { METADATA_RETRY_TIMEOUT_MS, METADATA_REQUEST_TIMEOUT_MS } from '../../../base/core/limits.ts';
 import { lagFree } from '../../../base/platform/clock.ts';
@@ -172,7 +173,9 @@ export class KvBucket {
     const admin = await StreamAdmin.open(this.#context.connection);
     await this.#retry(() =>
       admin.ensureLike(this.#stream).catch((error: unknown) => {
-        if (isPredastoreError(error) && error.retryable) return error.message;
+        // On a busy link, the creation of the stream can outlast one request.
+        const mayPass = error instanceof TimeoutError || (isPredastoreError(error) && error.retryable);
+        if (mayPass) return error.message;
         throw error;
       }),
     );

@@ -1,6 +1,7 @@
 // Many concurrent requests for events do not time out on a NATS server with a slow disk.
 
 import { afterEach, expect, jest, test } from '@jest/globals';
+import { TimeoutError } from '@nats-io/transport-node';
 import { within } from '../../../../src/base/platform/clock.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { EventLog } from '../../../../src/features/events/event-log.ts';
@@ -64,6 +65,20 @@ test('an overloaded KV bucket refuses new keys unsent, and still renews a lease'
       .fill('written')
       .fill('overloaded', seq - 1, 256),
   );
+});
+
+test('the first write to a KV bucket succeeds although the creation of its stream times out once', async () => {
+  const clock = new TestClock();
+  const ensureLike = jest.fn().mockRejectedValueOnce(new TimeoutError()).mockResolvedValue({});
+  jest.spyOn(StreamAdmin, 'open').mockResolvedValue({ ensureLike });
+  const request = async () => ({ data: Buffer.from(JSON.stringify({ seq: 1 })) });
+  const nats = { info: {}, isClosed: () => false, isDraining: () => false };
+  const connection = { request, clock, nats, outbox: { turn: () => undefined } };
+  const settings = { bucket: 'answers', whenFull: 'forget' };
+  const bucket = new KvBucket({ connection, clock, random: systemRandom, settings });
+  const outcome = bucket.write({ key: 'key', value: Buffer.of(1), expectedSequence: 0 }).catch(String);
+  await clock.advance(2_000);
+  expect(await outcome).toEqual({ kind: 'written', sequence: 1 });
 });
 
 test('a cluster gets all requests at once', () => {
