@@ -14,7 +14,6 @@ import { invalidConfig, messageOf, systemCodeOf, undefinedOn } from '../../base/
 import type { NodeId } from '../../base/core/ids.ts';
 import { isFlocked, tryFlock, type Flock } from '../../base/platform/flock.ts';
 import { ifExists, pathExists } from '../../base/platform/if-exists.ts';
-import { SEGMENTS_DIRECTORY } from '../segments/store-directory.ts';
 import { readPointer, requireMetadataMounted } from './metadata-location.ts';
 import { runningProcess, writeRecord, type ProcessRecord } from './process-record.ts';
 import { PassingCondition } from '../../base/core/passing-condition.ts';
@@ -102,6 +101,8 @@ export async function lockUnused(directory: DataDirectory, disks: readonly strin
   try {
     const recorded = await runningProcess(nodeRecordFile(directory));
     if (recorded !== undefined && recorded.pid !== process.pid) throw inUse(directory.path, recorded.pid);
+    // Commands that only read this layout must not load the storage engine.
+    const { SEGMENTS_DIRECTORY } = await import('../segments/store-directory.ts');
     // An open store locks the same subdirectory of its disk (../segments/directory-lock.ts).
     const ofDisks = disks.map((disk) => join(disk, SEGMENTS_DIRECTORY));
     for (const path of new Set([directory.path, directory.metadata, ...ofDisks])) {
