@@ -195,8 +195,9 @@ export class NatsSupervisor {
       });
       const ended = endingOf(child);
       this.#child = child;
-      if (child.pid !== undefined) await this.#record(child.pid);
+      // An earlier `stop` has not seen this child. A later one lets it save its state.
       if (this.#isStopping()) child.kill('SIGKILL');
+      if (child.pid !== undefined) await this.#record(child.pid);
       const ending = await ended;
       this.#child = undefined;
       return ending;
