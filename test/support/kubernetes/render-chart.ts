@@ -3,15 +3,16 @@
 
 import { execFile, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
 const CHART = join(import.meta.dirname, '../../../config/helm/predastore');
-const env = { PATH: process.env['PATH'], HOME: '/nonexistent', KUBECONFIG: '/dev/null' };
 
-export const hasHelm = spawnSync('helm', ['version'], { env }).status === 0;
+export const hasHelm = spawnSync('helm', ['version']).error === undefined;
 
 const KINDS = { secrets: 'Secret', services: 'Service', persistentvolumeclaims: 'PersistentVolumeClaim' };
 
@@ -27,7 +28,11 @@ export async function renderChart(
   const args = ['template', 'predastore', CHART, '--show-only', `templates/${template}`];
   const helm = async (...more: string[]): Promise<string> => {
     const all = [...args, '--set', `image.repository=predastore,${values}`, ...more];
-    return (await promisify(execFile)('helm', all, { env })).stdout;
+    // Helm caches what it learns of a cluster in the home directory.
+    const HOME = mkdtempSync(join(tmpdir(), 'predastore-helm-'));
+    const env = { PATH: process.env['PATH'], HOME, KUBECONFIG: '/dev/null' };
+    const running = promisify(execFile)('helm', all, { env });
+    return (await running.finally(() => rmSync(HOME, { recursive: true }))).stdout;
   };
   if (cluster === undefined) return helm();
   const server = createServer((request, response) => {
