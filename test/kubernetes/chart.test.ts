@@ -248,10 +248,12 @@ scenario('the Helm chart (needs `make test-kubernetes`)', () => {
     await controlPlane.withoutControllers(async () => {
       chooseAddress('predastore-0', second.status.podIP);
       chooseAddress('predastore-1', first.status.podIP);
+      // The next free address could be one of those two.
+      chooseAddress('predastore-2', '10.244.0.200');
       await killPods(...PODS.map((ordinal) => `predastore-${ordinal}`));
       for (const ordinal of [0, 1]) await untilLogged(ordinal, 'still resolves to');
     });
-    for (const ordinal of [0, 1]) chooseAddress(`predastore-${ordinal}`, undefined);
+    for (const ordinal of PODS) chooseAddress(`predastore-${ordinal}`, undefined);
     await untilReady(...PODS);
     expect(await changedObjects()).toEqual([]);
     await untilCaughtUp(0);

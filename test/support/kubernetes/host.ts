@@ -38,12 +38,13 @@ export function startProgram(
 }
 
 /** Resolves with the standard output. The error of a failure contains both outputs. */
-export async function run(program: string, args: readonly string[], input = ''): Promise<string> {
+export async function run(program: string, args: readonly string[], input?: string): Promise<string> {
   const running = promisify(execFile)(program, args, {
     ...OPTIONS,
     timeout: 2 * WAIT_MS,
     maxBuffer: 2 ** 26,
   });
+  // Even an empty write fails if a short program has ended already.
   running.child.stdin!.end(input);
   const { stdout } = await running.catch((cause: Error & { stdout?: string }) => {
     throw new Error(`${cause.message}\n${cause.stdout ?? ''}`);
