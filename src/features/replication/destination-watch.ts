@@ -165,7 +165,7 @@ export class DestinationWatch {
     // A new site has no rules yet. A restore of this cluster keeps them, and loses what the watch has stored.
     const hasMoved = !isKnown && (kept !== undefined || [...this.#targetsAt(name)].length > 0);
     // In this order, the next leader repeats an interrupted request.
-    if (hasMoved) await controls.verify({ site: name });
+    if (hasMoved) await controls.verify({ site: name, recovered: true });
     if (!isKnown) await values.write({ key, value, expectedSequence: kept?.sequence ?? 0 });
     this.#checkedSites.add(site);
     return hasMoved;

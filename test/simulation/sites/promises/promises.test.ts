@@ -22,6 +22,7 @@ const RARE_SEEDS = [
   50570, // A store without versions refuses HEAD, and has the last copy of an expired and discarded version.
   52278, // The same for a noncurrent version.
   52319, // An origin is restored to before tags that travelled with the bytes.
+  52643, // Both sites are restored, one soon after the other.
 ];
 const drawn = Array.from({ length: count }, (_, index) => first + index);
 const seeds = only === undefined ? [...drawn, ...RARE_SEEDS] : [only];
