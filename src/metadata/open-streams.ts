@@ -109,9 +109,10 @@ export interface StreamsOptions
 /** Afterwards the streams exist, and the view either follows them, is fenced, or is empty. */
 export async function openStreams(options: StreamsOptions, admin: StreamAdmin, view: View): Promise<void> {
   const { connection, self, peers, holdsShards = false, rollback: plan, clock, logger } = options;
-  const parts = { log: unjudgedLog(options), view, logger, markLocally: options.markLocally };
+  const { random, markLocally } = options;
+  const parts = { log: unjudgedLog(options), view, clock, random, logger, markLocally };
   const replicas = replicasOf(options);
-  const check = plan && new RollbackCheck({ ...parts, plan, connection, admin, replicas, clock });
+  const check = plan && new RollbackCheck({ ...parts, plan, connection, admin, replicas });
   // The answers go on after the view is closed, so they must not read its rows.
   const [{ stream }, predecessor] = [view, predecessorOf(view)];
   const openedMs = clock.monotonicMs();
@@ -149,7 +150,7 @@ export async function isWorthReopening(
   if (typeof state === 'string') return false;
   if (state.created === view.stream) return hasReturned(options.connection, view, state);
   const log = unjudgedLog(options);
-  return canFollow({ log, view, logger: options.logger }).finally(() => log.close());
+  return canFollow({ log, view }).finally(() => log.close());
 }
 
 function storedDataOf(view: View, holdsShards: boolean, check: RollbackCheck | undefined): StoredData {
@@ -383,7 +384,7 @@ const UNJUDGED = {
   pictures: () => false,
   throwIfFenced: () => undefined,
 };
-/** A restore writes two small records. */
+/** A restore writes a few small records. */
 const ANY_ROOM = {
   isFull: false,
   refuses: () => false,

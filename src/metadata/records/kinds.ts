@@ -3,7 +3,7 @@
 
 import { quota, rateLimit } from '../../contracts/bucket-settings.ts';
 import { providerFields, roleFields } from '../../contracts/roles.ts';
-import { count, fields } from '../../contracts/stored-fields.ts';
+import { count, fields, text, type TypeOf } from '../../contracts/stored-fields.ts';
 import { isNoteSubject } from '../subjects.ts';
 import { recordKind } from './record-kind.ts';
 
@@ -47,6 +47,29 @@ export const REVOCATIONS = recordKind({
   prefix: 'revoked.',
   fields: fields({ hour: count }, { atMs: count }),
   inBackups: false,
+  onDamage: 'drop',
+});
+
+export const historyFields = fields(
+  {
+    /** Differs after every change of history, also if one backup is restored twice. */
+    id: text,
+    /** When the history changed. It rises with each change that the metadata knows of. */
+    sinceMs: count,
+    /** Records up to this revision are from before the change. */
+    upTo: count,
+  },
+  {},
+);
+
+export type History = TypeOf<typeof historyFields>;
+
+/** The last change of history (recovery/history.ts). Read it as `view.decoded.history`. */
+export const HISTORY = recordKind({
+  what: 'history',
+  prefix: 'history',
+  fields: historyFields,
+  inBackups: true,
   onDamage: 'drop',
 });
 

@@ -5,10 +5,9 @@
 
 import { VERSION_5 } from '../../contracts/cluster-version.ts';
 import { count, fields, list, text, type TypeOf } from '../../contracts/stored-fields.ts';
-import type { MetadataLog } from '../log/metadata-log.ts';
 import { encodeJson } from '../records/record-codec.ts';
 import { recordKind, SINGLE } from '../records/record-kind.ts';
-import type { View } from '../view/view.ts';
+import { beginHistory, type HistoryParts, type Writing } from './history.ts';
 
 export const recoveryFields = fields(
   {
@@ -37,20 +36,23 @@ export const RECOVERY = recordKind({
 
 export const RECOVERY_SUBJECT = RECOVERY.subject(SINGLE);
 
-export interface MarkingParts {
-  readonly log: Pick<MetadataLog, 'commit'>;
-  readonly view: View;
+export interface MarkingParts extends HistoryParts {
   /** Keeps the mark on this node instead, before cluster version 5. */
   readonly markLocally?: ((recovery: ProvisionalRecovery) => Promise<void>) | undefined;
 }
 
-/** Replaces the mark of an earlier recovery, and with it the steps that were released. */
+/**
+ * Replaces the mark of an earlier recovery, and with it the steps that were released. Also begins a new
+ * history, which outlasts the mark.
+ */
 export async function markProvisional(
-  { log, view, markLocally }: MarkingParts,
+  parts: MarkingParts,
   facts: Omit<ProvisionalRecovery, 'v' | 'released'>,
-  expected: 'absent' | 'any',
+  writing: Writing,
 ): Promise<void> {
   const recovery = { v: 1, ...facts } as const;
-  if (view.decoded.clusterVersion < VERSION_5) await markLocally?.(recovery);
-  else await log.commit({ subject: RECOVERY_SUBJECT, record: encodeJson(recovery), expected });
+  const { clusterVersion, expected } = writing;
+  if (clusterVersion < VERSION_5) await parts.markLocally?.(recovery);
+  else await parts.log.commit({ subject: RECOVERY_SUBJECT, record: encodeJson(recovery), expected });
+  await beginHistory(parts, facts.upTo, writing);
 }

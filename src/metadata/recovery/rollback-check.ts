@@ -53,7 +53,7 @@ export interface RollbackPlan {
   readonly onWaiting: (reason: string) => void;
 }
 
-export interface RollbackParts extends MarkingParts, Pick<Runtime, 'clock' | 'logger'> {
+export interface RollbackParts extends MarkingParts, Pick<Runtime, 'logger'> {
   readonly plan: RollbackPlan;
   readonly connection: BusConnection;
   readonly admin: Pick<StreamAdmin, 'state'>;
@@ -120,7 +120,7 @@ export class RollbackCheck {
   }
 
   async #judge(peers: readonly PeerReport[], isAlone: boolean): Promise<boolean> {
-    const { plan, admin, replicas, clock } = this.#parts;
+    const { plan, admin, view, replicas, clock } = this.#parts;
     const stream = await admin.state(METADATA_STREAM);
     if (stream === undefined) return false;
     const ofDisks = await this.#refusalOfDisks(stream);
@@ -130,7 +130,9 @@ export class RollbackCheck {
     if (!(await this.#mayDoWithout(awaitedPeers(self, peers), isAlone))) return false;
     if (ofDisks !== undefined || mayBeOutdated(self, peers)) {
       const since = new Date(clock.nowMs()).toISOString();
-      await markProvisional(this.#parts, { since, upTo: stream.lastSequence }, 'any');
+      const clusterVersion = Math.max(view.decoded.clusterVersion, stream.clusterVersion ?? 0);
+      const writing = { clusterVersion, expected: 'any' } as const;
+      await markProvisional(this.#parts, { since, upTo: stream.lastSequence }, writing);
     }
     return this.#pass();
   }

@@ -10,6 +10,7 @@ import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
+import type { History } from '../records/kinds.ts';
 import { decodeSuccession } from '../records/record-codec.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS, SUCCESSION_SUBJECT } from '../subjects.ts';
 import type { View } from '../view/view.ts';
@@ -55,6 +56,11 @@ export class StreamLineage {
     const { stream, position, appliedMs, fence } = this.#parts.view;
     if (fence !== '') return undefined;
     return { stream, position: position.applied, ...(appliedMs !== undefined && { positionMs: appliedMs }) };
+  }
+
+  /** The last time that the store went back (history.ts), as of the view. Undefined if it never has. */
+  get history(): History | undefined {
+    return this.#parts.view.decoded.history;
   }
 
   /** The stream that this one was restored from. */

@@ -21,7 +21,9 @@ import type { Logger } from '../../base/platform/log.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { decodeSuccession, encodeRecord } from '../records/record-codec.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT, TRUNCATION_SUBJECT } from '../subjects.ts';
+import { HISTORY_SUBJECT } from '../view/history-notes.ts';
 import type { View } from '../view/view.ts';
+import { beginHistory } from './history.ts';
 import { markProvisional, RECOVERY_SUBJECT, type MarkingParts } from './provisional-recovery.ts';
 
 const REBUILT_FROM_COPY = /^(?<stream>.+), rebuilt from a copy at change (?<applied>\d+)$/;
@@ -97,7 +99,7 @@ export async function follow(parts: SuccessionParts, state: StreamState | undefi
 }
 
 /** Whether the stream is a complete successor that has everything of the view. */
-export async function canFollow(parts: SuccessionParts): Promise<boolean> {
+export async function canFollow(parts: Pick<SuccessionParts, 'log' | 'view'>): Promise<boolean> {
   const found = await successionIn(parts);
   if (found === undefined || (found.v === 1 && !found.done)) return false;
   return continuesView(found, parts.view) && viewOriginOf(parts.view).applied <= found.applied;
@@ -135,7 +137,7 @@ function isUnfinishedSuccessor({ startSequence, firstSequence }: StreamState): b
 
 /** Creates the successor of the stream that the view has followed, and binds the view to it. */
 export async function restore(parts: RestoreParts, existing: StreamState | undefined): Promise<void> {
-  const { view, logger, log, admin, settings, reportedBy } = parts;
+  const { view, logger, log, admin, settings } = parts;
   if (view.unusable !== undefined) {
     throw new PredastoreError(
       'server-unsuitable',
@@ -156,12 +158,8 @@ export async function restore(parts: RestoreParts, existing: StreamState | undef
   // A conflict means that an interrupted attempt has written the record already.
   const expected = 'absent';
   await log.commit({ subject: TRUNCATION_SUBJECT, record: encodeRecord({ v: 1, upTo }), expected });
-  const recovery = { since: state.created, upTo, ...(reportedBy !== undefined && { reportedBy }) };
-  if (parts.isCarriedOver !== true) await markProvisional(parts, recovery, expected);
+  const sessionEpoch = await settleHistory(parts, { since: state.created, upTo });
   await parts.onRestore?.(upTo);
-  // Any other restore may lack revocations, so it ends all sessions.
-  const isComplete = parts.isForming === true && from === view.stream;
-  const sessionEpoch = isComplete ? view.decoded.sessions.epoch : state.created;
   await log.commit({
     subject: SUCCESSION_SUBJECT,
     record: encodeRecord({ v: 2, from, applied, upTo, sessionEpoch }),
@@ -173,6 +171,20 @@ export async function restore(parts: RestoreParts, existing: StreamState | undef
       'another node has restored the metadata stream meanwhile',
     );
   logger.warn('the metadata stream is restored', { upTo });
+}
+
+/** Begins a new history unless the restore is known to lose nothing. Returns the epoch of the successor. */
+async function settleHistory(
+  parts: RestoreParts,
+  facts: { readonly since: string; readonly upTo: number },
+): Promise<string> {
+  const { view, reportedBy, isCarriedOver = false, isForming = false } = parts;
+  if (isCarriedOver && isForming && viewOriginOf(view).stream === view.stream)
+    return view.decoded.history?.id ?? '';
+  const writing = { clusterVersion: view.decoded.clusterVersion, expected: 'absent' } as const;
+  if (isCarriedOver) await beginHistory(parts, facts.upTo, writing);
+  else await markProvisional(parts, { ...facts, ...(reportedBy !== undefined && { reportedBy }) }, writing);
+  return facts.since;
 }
 
 /**
@@ -201,9 +213,10 @@ async function clearWay(parts: RestoreParts, state: StreamState, startSequence: 
   }
 }
 
-/** An unfinished restore has written its truncation note, and may have marked itself as provisional. */
+/** An unfinished restore has written its truncation note, and may have written those of a recovery. */
 async function notesOfRestore({ log }: SuccessionParts): Promise<number> {
-  return (await log.last(RECOVERY_SUBJECT)) === undefined ? 1 : 2;
+  const notes = await Promise.all([RECOVERY_SUBJECT, HISTORY_SUBJECT].map((subject) => log.last(subject)));
+  return 1 + notes.filter((note) => note !== undefined).length;
 }
 
 export async function successionIn({

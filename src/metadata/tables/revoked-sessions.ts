@@ -57,7 +57,7 @@ export class RevokedSessions implements RevokedSessionTable {
   }
 
   epoch(): string {
-    return this.#parts.view.decoded.sessions.epoch;
+    return this.#parts.view.decoded.history?.id ?? '';
   }
 
   hour(): number | undefined {

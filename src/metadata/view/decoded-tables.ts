@@ -15,7 +15,7 @@ import type {
 } from '../../contracts/records.ts';
 import type { Versioned } from '../records/commits.ts';
 import * as codec from '../records/record-codec.ts';
-import { QUOTAS, RATE_LIMITS } from '../records/kinds.ts';
+import { QUOTAS, RATE_LIMITS, type History } from '../records/kinds.ts';
 import type { RecordKind } from '../records/record-kind.ts';
 import { SnapshotCatalog } from './snapshot-catalog.ts';
 import {
@@ -28,6 +28,7 @@ import {
   type RecordName,
 } from '../subjects.ts';
 import { DecodedRows, rowsOfKind, type DecodedRowsOptions } from './decoded-rows.ts';
+import { HistoryNotes } from './history-notes.ts';
 import { SessionNotes } from './session-notes.ts';
 import { smallTableLocation } from '../rows/stored-row.ts';
 import { rowOf } from './view-batch.ts';
@@ -46,6 +47,7 @@ export class DecodedTables {
   readonly kmsKeys: DecodedRows<KmsKeyRecord>;
   readonly snapshots: SnapshotCatalog;
   readonly sessions: SessionNotes;
+  readonly #history: HistoryNotes;
   readonly #nodes: DecodedRows<NodeRecord>;
   readonly #rings: DecodedRows<RingRecord>;
   readonly #cluster: DecodedRows<ClusterRecord>;
@@ -78,7 +80,8 @@ export class DecodedTables {
     this.snapshots = new SnapshotCatalog(onDamage);
     this.#tables.push(this.snapshots);
     this.sessions = new SessionNotes(onDamage);
-    this.#tables.push(this.sessions);
+    this.#history = new HistoryNotes(onDamage);
+    this.#tables.push(this.sessions, this.#history);
     this.#nodes = table({ decode: codec.decodeNode });
     this.#rings = table({ decode: codec.decodeRing, keepsLastOnDamage: true });
     this.#cluster = table({ decode: codec.decodeCluster, keepsLastOnDamage: true });
@@ -125,6 +128,11 @@ export class DecodedTables {
   /** Whether the formats of cluster version 4 may be written. */
   get isFinalized(): boolean {
     return this.clusterVersion >= VERSION_4;
+  }
+
+  /** The last time that the store went back (recovery/history.ts). Undefined if it never has. */
+  get history(): History | undefined {
+    return this.#history.current;
   }
 
   /** The sequence up to which records may have left the stream. */
@@ -174,6 +182,7 @@ export class DecodedTables {
       this.snapshots.take(snapshot, row);
       return;
     }
+    this.#history.take(subject, row);
     this.sessions.take(subject, row);
     if (this.#takeOfKind(subject, row)) return;
     if (row === undefined) this.#otherNotes.delete(subject);

@@ -1,10 +1,10 @@
-// Keeps in memory the notes that sessions depend on: roles, providers, revocations and the epoch.
+// Keeps in memory the notes that sessions depend on: roles, providers and revocations.
 
 import type { ProviderRecord, RevocationRecord, RoleRecord } from '../../contracts/roles.ts';
 import { PROVIDERS, REVOCATIONS, ROLES } from '../records/kinds.ts';
-import { decodeSuccession } from '../records/record-codec.ts';
 import { REVOCATION_CLOCK_SUBJECT, SUCCESSION_SUBJECT } from '../subjects.ts';
 import { DecodedRows, rowsOfKind } from './decoded-rows.ts';
+import { HISTORY_SUBJECT } from './history-notes.ts';
 
 export class SessionNotes {
   /** By `ACCOUNT/NAME`. */
@@ -15,21 +15,14 @@ export class SessionNotes {
   readonly revocations: DecodedRows<RevocationRecord>;
   /** Includes the revocations that cannot be read. */
   readonly #revoked = new Set<string>();
-  readonly #epochs: DecodedRows<string>;
   readonly #clock: DecodedRows<RevocationRecord>;
-  #epoch = '';
   #revision = 0;
 
   constructor(onDamage: (id: string, error: unknown) => void) {
     this.roles = rowsOfKind(ROLES, onDamage);
     this.providers = rowsOfKind(PROVIDERS, onDamage);
     this.revocations = rowsOfKind(REVOCATIONS, onDamage);
-    this.#epochs = new DecodedRows({ onDamage, decode: epochIn });
     this.#clock = new DecodedRows({ onDamage, decode: REVOCATIONS.decode });
-  }
-
-  get epoch(): string {
-    return this.#epoch;
   }
 
   /** The revocation clock. */
@@ -37,7 +30,7 @@ export class SessionNotes {
     return this.#clock.get(REVOCATION_CLOCK_SUBJECT)?.record.hour ?? 0;
   }
 
-  /** Counts the changes that this object has seen. */
+  /** Counts the changes of these notes, and those of history, which end every session. */
   get revision(): number {
     return this.#revision;
   }
@@ -59,22 +52,13 @@ export class SessionNotes {
     if (role !== undefined) this.roles.take(role, row);
     else if (provider !== undefined) this.providers.take(provider, row);
     else if (session !== undefined) this.#takeRevocation(session, row);
-    else if (subject === SUCCESSION_SUBJECT) this.#takeEpoch(row);
-    else return;
+    else if (subject !== HISTORY_SUBJECT && subject !== SUCCESSION_SUBJECT) return;
     this.#revision += 1;
   }
 
   clear(): void {
-    for (const table of [
-      this.roles,
-      this.providers,
-      this.revocations,
-      this.#revoked,
-      this.#epochs,
-      this.#clock,
-    ])
+    for (const table of [this.roles, this.providers, this.revocations, this.#revoked, this.#clock])
       table.clear();
-    this.#epoch = '';
     this.#revision += 1;
   }
 
@@ -83,15 +67,4 @@ export class SessionNotes {
     if (row === undefined) this.#revoked.delete(accessKeyId);
     else this.#revoked.add(accessKeyId);
   }
-
-  #takeEpoch(row: Buffer | undefined): void {
-    this.#epochs.take(SUCCESSION_SUBJECT, row);
-    this.#epoch = row === undefined ? '' : (this.#epochs.get(SUCCESSION_SUBJECT)?.record ?? 'unreadable');
-  }
-}
-
-/** A restore by an earlier release names no epoch, but also begins one. */
-function epochIn(bytes: Buffer): string {
-  const { sessionEpoch, from, applied } = decodeSuccession(bytes);
-  return sessionEpoch ?? `${from} ${applied}`;
 }

@@ -58,7 +58,11 @@ test('the records reach other nodes and survive restores, of which only a lossle
   const restore = async (isForming) => {
     await (await jetstreamManager(one.bus.control.nats)).streams.delete('KV_s3');
     await planes.close(one);
-    one = await planes.open(nats.urls, 1, one.directory, { restores: true, isForming });
+    one = await planes.open(nats.urls, 1, one.directory, {
+      restores: true,
+      isForming,
+      isCarriedOver: isForming,
+    });
     await one.plane.roles.catchUp();
     expect(stateOf(one)).toEqual([[role], provider, true]);
     return one.plane.revokedSessions.epoch();

@@ -9,6 +9,7 @@ import { RECONNECT_WAIT_MS, RollbackCheck } from '../../../src/metadata/recovery
 import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { silentLogger as logger } from '../../../src/base/platform/log.ts';
+import { systemRandom as random } from '../../../src/base/platform/random.ts';
 import { TestClock } from '../../support/test-clock.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
@@ -43,7 +44,8 @@ test.each([
     startsAlone: async () => isAlone,
     onWaiting: () => undefined,
   };
-  const check = new RollbackCheck({ plan, connection, admin, view, replicas: 1, clock, logger });
+  const log = { last: async () => undefined, commit: async () => ({ kind: 'committed' }) };
+  const check = new RollbackCheck({ plan, connection, admin, log, view, replicas: 1, clock, random, logger });
   const look = async () => {
     clock.skip(RECONNECT_WAIT_MS);
     return [await check.look({ isCurrent: false }), check.state];

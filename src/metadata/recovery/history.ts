@@ -1,0 +1,54 @@
+// Records that the history of the metadata has changed: the store went back, and may lack changes that
+// clients have seen. Whatever must not repeat or return after that derives from `view.decoded.history`.
+//
+// Invariants:
+//   H1. The record is stored before any node serves the recovered metadata, and acceptance leaves it alone.
+//   H2. The id is random, because a counter would go back with its backup.
+//   H3. `sinceMs` exceeds that of the history which the recovered metadata had, whatever the clock says.
+//   H4. Nothing is written below cluster version 6. view/history-notes.ts then answers from the succession
+//       record, which changes only if the stream is replaced.
+
+import type { Runtime } from '../../base/platform/runtime.ts';
+import { VERSION_6 } from '../../contracts/cluster-version.ts';
+import { parsed } from '../../contracts/stored-fields.ts';
+import type { MetadataLog } from '../log/metadata-log.ts';
+import { historyFields } from '../records/kinds.ts';
+import { encodeJson } from '../records/record-codec.ts';
+import { HISTORY_SUBJECT } from '../view/history-notes.ts';
+import type { View } from '../view/view.ts';
+
+const ID_BYTES = 16;
+
+export interface HistoryParts extends Pick<Runtime, 'clock' | 'random'> {
+  /** It must not compare sequences with the position of the view, which may be behind or empty. */
+  readonly log: Pick<MetadataLog, 'commit' | 'last'>;
+  readonly view: View;
+}
+
+export interface Writing {
+  /** That of the stream, which the view may not have reached. */
+  readonly clusterVersion: number;
+  /** `absent` in a new stream, where a note can only come from an interrupted attempt, and stays. */
+  readonly expected: 'absent' | 'any';
+}
+
+/** Records up to the revision `upTo` are of the earlier history. */
+export async function beginHistory(
+  { log, view, clock, random }: HistoryParts,
+  upTo: number,
+  { clusterVersion, expected }: Writing,
+): Promise<void> {
+  if (clusterVersion < VERSION_6) return;
+  const last = await log.last(HISTORY_SUBJECT);
+  const earlierMs = Math.max(
+    parsed(historyFields, last?.payload)?.sinceMs ?? 0,
+    view.decoded.history?.sinceMs ?? 0,
+  );
+  const sinceMs = Math.max(Math.floor(clock.nowMs()), earlierMs + 1);
+  // After a conflict, an earlier attempt or another node has recorded the same recovery.
+  await log.commit({
+    subject: HISTORY_SUBJECT,
+    record: encodeJson({ v: 1, id: random.bytes(ID_BYTES).toString('hex'), sinceMs, upTo }),
+    expected: last === undefined || expected === 'absent' ? 'absent' : { revision: last.sequence },
+  });
+}

@@ -1,0 +1,78 @@
+// When the history of the metadata changes, and when it does not. Over a real nats-server.
+
+import { readFileSync } from 'node:fs';
+import { jetstreamManager } from '@nats-io/jetstream';
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { HISTORY } from '../../../src/metadata/records/kinds.ts';
+import { VERSION_SUBJECT } from '../../../src/metadata/subjects.ts';
+import { HISTORY_SUBJECT } from '../../../src/metadata/view/history-notes.ts';
+import { MetadataPlanes } from '../../support/metadata-planes.ts';
+import { startNats } from '../../support/nats-server.ts';
+
+jest.setTimeout(60_000);
+
+const FORMING = { isForming: true, isCarriedOver: true };
+const planes = new MetadataPlanes();
+let nats, opened;
+
+beforeEach(async () => {
+  nats = await startNats({ syncs: false });
+  opened = await planes.open(nats.urls, 1);
+});
+afterEach(async () => {
+  await planes.closeAll();
+  await nats.stop();
+});
+
+async function history() {
+  await opened.plane.blobs.catchUp();
+  return opened.plane.lineage.history;
+}
+
+async function store(subject, record) {
+  await opened.bus.control.nats.request(subject, JSON.stringify({ v: 1, ...record }), { timeout: 20_000 });
+  await opened.plane.blobs.catchUp();
+}
+
+async function restart(options = {}, directory = opened.directory) {
+  await planes.close(opened);
+  opened = await planes.open(nats.urls, 1, directory, options);
+  return history();
+}
+
+async function restore(options = {}) {
+  await opened.plane.blobs.catchUp();
+  await (await jetstreamManager(opened.bus.control.nats)).streams.delete('KV_s3');
+  return restart({ restores: true, ...options });
+}
+
+test.each([4, 5, 6])(
+  'at version %i, only a restore that may lose changes begins a history',
+  async (version) => {
+    await store(VERSION_SUBJECT, { version });
+    expect([await history(), await restore(FORMING)]).toEqual([undefined, undefined]);
+    const [first, second] = [await restore(), await restore()];
+    expect([second.id === first.id, second.sinceMs > first.sinceMs]).toEqual([false, true]);
+    expect(second.upTo).toBe(opened.plane.lineage.restoredUpTo);
+    expect(opened.plane.revokedSessions.epoch()).toBe(second.id);
+    expect((await opened.plane.records(HISTORY).read('')) !== undefined).toBe(version === 6);
+    await opened.plane.version.finalize();
+    expect(await restart()).toEqual(second);
+    expect(await restore(FORMING)).toMatchObject({ id: second.id, sinceMs: second.sinceMs });
+  },
+);
+
+test('the time of a history exceeds that of the last one, which a wrong clock has dated', async () => {
+  const sinceMs = Date.now() + 1e10;
+  await store(HISTORY_SUBJECT, { id: 'earlier', sinceMs, upTo: 1 });
+  expect((await restore()).sinceMs).toBe(sinceMs + 1);
+});
+
+test('the stored form keeps opening', () => {
+  expect(HISTORY.decode(readFileSync('test/golden/recovery/history-v1.json'))).toEqual({
+    v: 1,
+    id: '5f0c9a7e31d24b68a0c4e9f1b7d35a82',
+    sinceMs: 1_796_025_600_000,
+    upTo: 812,
+  });
+});
