@@ -20,6 +20,7 @@ import { invalidConfig, PredastoreError } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
 import { loadClusterKey, type NodeKeys } from '../../storage/data-directory/node-keys.ts';
+import type { Membership } from '../nats-server/jetstream-recovery.ts';
 import { LocalServer } from '../nats-server/local-server.ts';
 import { natsStoreOf } from '../nats-server/nats-conf.ts';
 import { greetingAt } from '../nats-server/port-probes.ts';
@@ -155,7 +156,7 @@ export class ServerKeeper {
       const voters = await this.#parts.recoveryVoters(natsNodes(layout.config));
       const hasRun = await this.withClusterKey(async (masterKey) => {
         if (isOutdated()) return false;
-        await this.#server.run({ node: own, masterKey, voters }, () => this.#isEvicted());
+        await this.#server.run({ node: own, masterKey, voters }, () => this.#membership());
         return true;
       });
       if (!hasRun) return false;
@@ -165,9 +166,11 @@ export class ServerKeeper {
     return true;
   }
 
-  #isEvicted(): boolean {
+  #membership(): Membership {
     const { record, config, self } = this.#parts.layout;
-    return record?.metadata?.change?.evicting === self || !natsNodes(config).some(({ id }) => id === self);
+    const { evicting, removing = [] } = record?.metadata?.change ?? {};
+    if (evicting === self || !natsNodes(config).some(({ id }) => id === self)) return 'evicted';
+    return removing.includes(self) ? 'leaving' : 'staying';
   }
 
   async #stopServer(): Promise<void> {

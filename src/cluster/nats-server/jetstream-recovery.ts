@@ -9,7 +9,9 @@
 //      then it keeps routing messages, and a single server keeps answering what it can.
 //   3. If the fault returns although the probe succeeds, the pause between restarts doubles, to a limit.
 //   4. A server that is being removed from the cluster is not restarted. It disables JetStream too, and
-//      must not run on its store again (local-server.ts).
+//      must not run on its store again (local-server.ts). The removal can reach the server before its record
+//      reaches the node, so a leaving member takes a disabled JetStream for the removal, unless it has seen
+//      its disk fail.
 
 import { messageOf } from '../../base/core/errors.ts';
 import { systemFiles, type Files } from '../../base/platform/files.ts';
@@ -31,29 +33,32 @@ const NOTICE_INTERVAL_MS = 60_000;
 /** The complaints of the server's health check that only a restart ends. */
 const STOPPED =
   /not enabled|write error|meta layer is not running|no space left|input\/output error|read-only file system/i;
+const DISABLED = /not enabled/i;
 /**
  * These also occur while streams are created or moved. They count if they outlast a fault of the disk, as on
  * a server that started during that fault.
  */
 const NOT_LOADED = /could not be recovered|stream not found|node missing|monitor goroutine not running/;
 
+/** `leaving`: an operator has asked for the removal of the server. `evicted`: that removal has begun. */
+export type Membership = 'staying' | 'leaving' | 'evicted';
+
 interface RecoveryParts extends Pick<Runtime, 'clock' | 'logger'> {
   /** Rejects if the server does not answer. */
   readonly complaints: () => Promise<readonly string[]>;
   readonly restart: () => Promise<void>;
-  /** Whether the server is being removed from JetStream, or has been. */
-  readonly isEvicted: () => boolean;
+  readonly membership: () => Membership;
   readonly files: Files;
   /** The directory of the server's streams. */
   readonly store: string;
 }
 
-interface RecoveryPlan extends Pick<RecoveryParts, 'isEvicted'>, Omit<NatsConfInput, 'tls'> {
+interface RecoveryPlan extends Pick<RecoveryParts, 'membership'>, Omit<NatsConfInput, 'tls'> {
   readonly supervisor: Pick<NatsSupervisor, 'restart'>;
 }
 
 export async function startJetStreamRecovery(
-  { config, node, masterKey, directory, supervisor, isEvicted }: RecoveryPlan,
+  { config, node, masterKey, directory, supervisor, membership }: RecoveryPlan,
   { clock, random, ...runtime }: Runtime,
 ): Promise<{ stop(): Promise<void> }> {
   const logger = runtime.logger.child({ part: 'nats-server' });
@@ -69,7 +74,7 @@ export async function startJetStreamRecovery(
       return new ServerAdmin(bus.control).complaints(natsServerName(node));
     },
     restart: () => supervisor.restart(),
-    isEvicted,
+    membership,
     files: systemFiles,
     store: natsStoreOf(directory),
     clock,
@@ -105,10 +110,13 @@ export class JetStreamRecovery {
     const stopped = complaints.find((complaint) => STOPPED.test(complaint));
     const fault = stopped ?? complaints.find((complaint) => NOT_LOADED.test(complaint));
     if (complaints.length === 0) this.#hasDiskFailed = false;
-    if (fault === undefined || this.#parts.isEvicted()) return;
+    const membership = this.#parts.membership();
+    if (fault === undefined || membership === 'evicted') return;
     const obstacle = await this.#obstacle().catch(messageOf);
     if (obstacle === undefined) {
-      if (stopped !== undefined || this.#hasDiskFailed) await this.#restartIfDue(fault);
+      if (this.#hasDiskFailed) await this.#restartIfDue(fault);
+      else if (membership === 'leaving' && DISABLED.test(fault)) this.#noteLeaving();
+      else if (stopped !== undefined) await this.#restartIfDue(fault);
       return;
     }
     this.#hasDiskFailed = true;
@@ -118,6 +126,12 @@ export class JetStreamRecovery {
         obstacle,
         store,
       });
+  }
+
+  #noteLeaving(): void {
+    const { clock, logger } = this.#parts;
+    if (this.#notice.isDue('leaving', clock.monotonicMs()))
+      logger.info('JetStream has stopped on this leaving member; restart the node if its removal stalls');
   }
 
   async #restartIfDue(fault: string): Promise<void> {

@@ -11,7 +11,7 @@ import { natsNodes } from '../../contracts/config/config.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
-import { startJetStreamRecovery } from './jetstream-recovery.ts';
+import { startJetStreamRecovery, type Membership } from './jetstream-recovery.ts';
 import { startLoginResponder, type LoginResponder } from './logins/login-responder.ts';
 import { natsServerName, natsStoreOf } from './nats-conf.ts';
 import { natsConfFile, stopLeftoverServer, type NatsSupervisor } from './nats-supervisor.ts';
@@ -52,12 +52,12 @@ export class LocalServer {
   }
 
   /**
-   * Starts the server of `node`, or gives the running one the current routes. While `isEvicted`, a JetStream
-   * that has stopped is not restarted.
+   * Starts the server of `node`, or gives the running one the current routes. `membership` decides whether a
+   * JetStream that has stopped is restarted.
    */
   async run(
     server: Omit<NatsServerPlan, 'directory' | 'readLastMessages'>,
-    isEvicted: () => boolean,
+    membership: () => Membership,
   ): Promise<void> {
     const { node, masterKey } = server;
     // The start takes a while, and must not see the configuration change.
@@ -79,7 +79,7 @@ export class LocalServer {
       this.#runtime,
     );
     const recovery = await startJetStreamRecovery(
-      { ...plan, config: settings.config, supervisor, isEvicted },
+      { ...plan, config: settings.config, supervisor, membership },
       this.#runtime,
     );
     this.#running = { supervisor, logins, recovery, name, isSingle };

@@ -93,7 +93,7 @@ const RECOVERY: Bugs = {
   // JetStream stays stopped after a write error, although its disk works again.
   'jetstream-stays-stopped': [[JETSTREAM_RECOVERY, 'await this.#parts.restart();', '']],
   // A NATS server that is being removed from JetStream is started again on its old store.
-  'evicted-server-restarts': [[JETSTREAM_RECOVERY, ' || this.#parts.isEvicted()', '']],
+  'evicted-server-restarts': [[JETSTREAM_RECOVERY, 'this.#parts.membership()', "'staying'"]],
   // The commit probe writes to a stream that was created again, which a restore then refuses to replace.
   'probe-writes-to-new-stream': [['src/metadata/log/commit-probe.ts', 'log.probe()', 'log.mark()']],
   // `node replace --force` refuses while the successor of the lost leader is being elected.

@@ -16,7 +16,7 @@ afterAll(() => rmSync(store, { recursive: true }));
 
 function start(complaint: string, fault?: string) {
   const clock = new TestClock();
-  const state = { fault, restarts: 0, isEvicted: false };
+  const state = { fault, restarts: 0, membership: 'staying' };
   const files = {
     unlink: (path) => systemFiles.unlink(path),
     statfs: () => Promise.resolve({ totalBytes: 1e9, availableBytes: state.fault === 'ENOSPC' ? 4096 : 1e8 }),
@@ -28,7 +28,7 @@ function start(complaint: string, fault?: string) {
   const recovery = new JetStreamRecovery({
     complaints: () => Promise.resolve([complaint]),
     restart: () => Promise.resolve(void (state.restarts += 1)),
-    isEvicted: () => state.isEvicted,
+    membership: () => state.membership,
     ...{ files, store, clock, logger: silentLogger },
   });
   const restartsAfter = async (looks: number) => {
@@ -45,10 +45,25 @@ test.each(['ENOSPC', 'EDQUOT', 'EIO', 'EROFS'])('the restart waits until %s has 
   expect(await restartsAfter(1)).toBe(1);
 });
 
-test('a server that has disabled JetStream because it is being removed from the cluster is not restarted', async () => {
-  const { state, restartsAfter } = start(DISABLED);
-  state.isEvicted = true;
-  expect(await restartsAfter(3)).toBe(0);
+test.each(['evicted', 'leaving'])(
+  'a server that is %s and has disabled JetStream is not restarted',
+  async (membership) => {
+    const { state, restartsAfter } = start(DISABLED);
+    state.membership = membership;
+    expect(await restartsAfter(3)).toBe(0);
+  },
+);
+
+test('a leaving member is restarted after a fault of its disk, because its removal may need its vote', async () => {
+  const full = start(DISABLED, 'ENOSPC');
+  full.state.membership = 'leaving';
+  await full.restartsAfter(1);
+  full.state.fault = undefined;
+  expect(await full.restartsAfter(1)).toBe(1);
+
+  const unseen = start("JetStream stream '$G > KV_s3' write error: bad file");
+  unseen.state.membership = 'leaving';
+  expect(await unseen.restartsAfter(1)).toBe(1);
 });
 
 test('a fault that the probe does not show is retried ever less often', async () => {
