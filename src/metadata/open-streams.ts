@@ -116,18 +116,20 @@ export async function openStreams(options: StreamsOptions, admin: StreamAdmin, v
   // The answers go on after the view is closed, so they must not read its rows.
   const [{ stream }, predecessor] = [view, predecessorOf(view)];
   const openedMs = clock.monotonicMs();
+  let isRestoring = false;
   const stored = (): StoredData => ({
     ...storedDataOf(view, holdsShards, check),
     ...(view.stream === stream && predecessor),
+    isRestoring,
     openForMs: Math.floor(clock.monotonicMs() - openedMs),
   });
   if (peers !== undefined) answerPeers(connection, self, stored);
   // A backup that was made during the step to three members resumes that step, however long ago it ended.
-  const mayBeBackup = plan?.isOriginal === false && view.stream !== '';
+  const mayBeBackup = isInDoubt(plan) && view.stream !== '';
   try {
     // The stream may be replaced while the node waits for its peers.
     for (;;) {
-      const isCreated = await succeed(options, admin, parts);
+      const isCreated = await succeed(options, admin, parts, () => (isRestoring = true));
       const isCurrent = options.isForming === true ? !mayBeBackup : isCreated;
       if (check === undefined || (await withRetries(options, () => check.look({ isCurrent })))) break;
       await clock.sleep(check.hasWaited ? WAITING_LOOK_MS : RECONNECT_LOOK_MS);
@@ -136,6 +138,10 @@ export async function openStreams(options: StreamsOptions, admin: StreamAdmin, v
     parts.log.close();
   }
   await prepareStreams(options, admin, view);
+}
+
+function isInDoubt(plan: RollbackPlan | undefined): boolean {
+  return plan !== undefined && (!plan.isOriginal || plan.isRecovered === true);
 }
 
 /** Whether a new start would restore the stream, or would lift the fence because the records are back. */
@@ -162,7 +168,7 @@ function storedDataOf(view: View, holdsShards: boolean, check: RollbackCheck | u
     isDamaged: view.damage !== undefined,
     ...(appliedMs !== undefined && { appliedMs }),
     ...(state !== undefined && { state }),
-    ...(check && { isOriginal: check.isOriginal }),
+    ...check?.origin,
   };
 }
 
@@ -229,6 +235,7 @@ async function succeed(
   options: StreamsOptions,
   admin: StreamAdmin,
   parts: SuccessionParts,
+  onRestoring: () => void,
 ): Promise<boolean> {
   const { clock, logger } = options;
   const { view } = parts;
@@ -246,6 +253,7 @@ async function succeed(
         const mayLackServer = isForming === true || hasLostNodes === true;
         const mayStartWithTwo = mayLackServer && clock.monotonicMs() > sinceMs + THIRD_SERVER_MS;
         const restoring = { ...parts, admin, onRestore, isForming, isCarriedOver, reportedBy };
+        onRestoring();
         await restore({ ...restoring, settings: { ...settings, mayStartWithTwo } }, state);
         return 'new';
       }

@@ -13,7 +13,7 @@ import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.
 import type { NodeId } from '../../base/core/ids.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
 import type { StoreKeys } from '../../storage/data-directory/node-keys.ts';
-import { isCopy, startAloneMarker } from '../../storage/data-directory/rollback-evidence.ts';
+import { startAloneMarker } from '../../storage/data-directory/rollback-evidence.ts';
 import { mayHoldShards, storedDisks } from '../../storage/disks/stored-disks.ts';
 import { viewOriginOf } from '../../metadata/recovery/stream-succession.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT } from '../../metadata/subjects.ts';
@@ -85,8 +85,6 @@ export interface FinishedRecovery {
   readonly hasLostNodes: boolean;
   /** The disks whose shards the restored metadata accounts for. They need not be held. */
   readonly scannedDisks: readonly number[];
-  /** The view comes from a copy of the data directory. */
-  readonly isCopy: boolean;
   /** This node restores the stream, and REPORT_FILE says what it has taken from the shards. */
   readonly hasReport: boolean;
 }
@@ -107,7 +105,6 @@ export async function finishRecovery(
   return {
     hasLostNodes: without.length > 0,
     scannedDisks: await recovery.settleDisks(),
-    isCopy: await isCopy(plan.directory),
     hasReport: recovery.hasReport,
   };
 }

@@ -104,7 +104,7 @@ export function serveOffer(
     }
   };
   const subscriptions = [
-    answerPeers(connection, self, () => ({ ...offer(), state: RECOVERING })),
+    answerPeers(connection, self, () => ({ ...offer(), state: RECOVERING, isRecovered: true })),
     FILES.at(self).serve(connection, answer),
   ];
   return () => subscriptions.forEach((subscription) => subscription.unsubscribe());
@@ -157,8 +157,8 @@ export async function askStream(connection: BusConnection): Promise<StreamFacts 
   if (messages === 0 || lastSequence <= (startSequence ?? 0)) return undefined;
   const truncatedTo = (await read(TRUNCATION_SUBJECT, decodeTruncation)) ?? 0;
   const continues = (await read(SUCCESSION_SUBJECT, decodeSuccession))?.from;
-  // It may also have written the note of a provisional recovery.
-  if (continues === undefined && startSequence !== undefined && lastSequence <= startSequence + 1)
+  // It may also have written the notes of a provisional recovery and of the new history.
+  if (continues === undefined && startSequence !== undefined && lastSequence <= startSequence + 2)
     return undefined;
   return { created, lastSequence, startSequence, continues, truncatedTo };
 }

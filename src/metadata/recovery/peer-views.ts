@@ -30,6 +30,10 @@ const storedFields = fields(
     continues: text,
     /** How long the process has had its view open. Releases up to 0.5.0 do not send it. */
     openForMs: count,
+    /** `predastore recover` has prepared this start. Releases up to 0.8.0 send neither of these two. */
+    isRecovered: flag,
+    /** It restores the stream in this start, and so marks the recovery itself. */
+    isRestoring: flag,
   },
 );
 

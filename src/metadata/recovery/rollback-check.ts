@@ -15,11 +15,17 @@ import type { StreamAdmin, StreamState } from '../../net/bus/jetstream/stream-ad
 import type { NodeId } from '../../base/core/ids.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { RepeatedNotice } from '../../base/platform/repeated-notice.ts';
+import { parsed } from '../../contracts/stored-fields.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { METADATA_STREAM } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 import { askPeer, type NodeState, type StoredData } from './peer-views.ts';
-import { markProvisional, type MarkingParts } from './provisional-recovery.ts';
+import {
+  markProvisional,
+  RECOVERY_SUBJECT,
+  recoveryFields,
+  type MarkingParts,
+} from './provisional-recovery.ts';
 import {
   awaitedPeers,
   behindText,
@@ -45,8 +51,8 @@ export interface RollbackPlan {
   readonly isMember: boolean;
   /** The data directory is the one that the node last served from, and not a copy. */
   readonly isOriginal: boolean;
-  /** The operator has run `predastore recover` on a copy of the data directory. Default false. */
-  readonly isRecoveredCopy?: boolean;
+  /** The operator has run `predastore recover` for this start. Default false. */
+  readonly isRecovered?: boolean;
   /** Whether the operator has run `predastore node start-alone` for this start. */
   readonly startsAlone: () => Promise<boolean>;
   /** Called repeatedly while the node waits. It may throw to end the start. */
@@ -82,8 +88,10 @@ export class RollbackCheck {
     return nowMs - (this.#sinceMs ?? nowMs) >= RECONNECT_WAIT_MS;
   }
 
-  get isOriginal(): boolean {
-    return this.#parts.plan.isOriginal;
+  /** What the peers need to know about the data directory of this node. */
+  get origin(): Pick<StoredData, 'isOriginal' | 'isRecovered'> {
+    const { isOriginal, isRecovered = false } = this.#parts.plan;
+    return { isOriginal, isRecovered };
   }
 
   /**
@@ -120,7 +128,7 @@ export class RollbackCheck {
   }
 
   async #judge(peers: readonly PeerReport[], isAlone: boolean): Promise<boolean> {
-    const { plan, admin, view, replicas, clock } = this.#parts;
+    const { plan, admin, replicas } = this.#parts;
     const stream = await admin.state(METADATA_STREAM);
     if (stream === undefined) return false;
     const ofDisks = await this.#refusalOfDisks(stream);
@@ -128,13 +136,21 @@ export class RollbackCheck {
     if (refusal !== undefined) return this.#wait('behind', refusal);
     const self = { ...plan, replicas, isAlone, hasWaited: this.hasWaited };
     if (!(await this.#mayDoWithout(awaitedPeers(self, peers), isAlone))) return false;
-    if (ofDisks !== undefined || mayBeOutdated(self, peers)) {
-      const since = new Date(clock.nowMs()).toISOString();
-      const clusterVersion = Math.max(view.decoded.clusterVersion, stream.clusterVersion ?? 0);
-      const writing = { clusterVersion, expected: 'any' } as const;
-      await markProvisional(this.#parts, { since, upTo: stream.lastSequence }, writing);
-    }
+    if (ofDisks !== undefined || mayBeOutdated(self, peers)) await this.#mark(stream);
     return this.#pass();
+  }
+
+  async #mark(stream: StreamState): Promise<void> {
+    const { log, view, clock } = this.#parts;
+    // The report of a recovery that is not accepted yet still applies.
+    const earlier = await log.last(RECOVERY_SUBJECT);
+    const reportedBy = parsed(recoveryFields, earlier?.payload)?.reportedBy;
+    const since = new Date(clock.nowMs()).toISOString();
+    await markProvisional(
+      this.#parts,
+      { since, upTo: stream.lastSequence, ...(reportedBy !== undefined && { reportedBy }) },
+      { clusterVersion: Math.max(view.decoded.clusterVersion, stream.clusterVersion ?? 0), expected: 'any' },
+    );
   }
 
   #mayDoWithout(awaited: readonly NodeId[] | undefined, isAlone: boolean): boolean | Promise<boolean> {

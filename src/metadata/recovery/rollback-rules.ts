@@ -43,10 +43,7 @@ export function awaitedPeers(
   self: StartingNode,
   peers: readonly PeerReport[],
 ): readonly NodeId[] | undefined {
-  // Release 0.3.0 reports no state, and serves without this check.
-  const serving = peers.filter(
-    ({ stored }) => stored !== undefined && (stored.state ?? 'serving') === 'serving',
-  );
+  const serving = peers.filter(({ stored }) => stored !== undefined && isServing(stored));
   if (serving.some(({ isMember }) => isMember || self.replicas > 1)) return undefined;
   const silent = peers
     .filter(({ isAwaited, stored }) => isAwaited && stored === undefined)
@@ -76,17 +73,31 @@ function hasOriginalMajority(self: StartingNode, peers: readonly PeerReport[]): 
 }
 
 /**
- * Whether a node that is about to serve may serve a stream from a backup. A directory also looks like a copy
- * after `chown -R`, so that counts only after `start-alone` or `recover`.
+ * Whether a node that is about to serve may serve a stream from a backup.
+ *
+ * After `recover` on any node, only a peer that serves proves the opposite. A stopped one proves nothing,
+ * because a virtual machine that was rolled back passes for the original. Without `recover`, a directory that
+ * looks like a copy counts only after `start-alone`, because `chown -R` has the same effect.
  */
 export function mayBeOutdated(
-  self: StartingNode & { readonly isAlone: boolean; readonly isRecoveredCopy?: boolean },
+  self: StartingNode & { readonly isAlone: boolean; readonly isRecovered?: boolean },
   peers: readonly PeerReport[],
 ): boolean {
-  const isCopy = self.isMember && (self.isRecoveredCopy === true || (self.isAlone && !self.isOriginal));
+  const answers = peers.flatMap(({ stored }) => stored ?? []);
+  // A restore has marked the stream already, and knows more about what it lacks.
+  if (answers.some(({ isRestoring, state }) => isRestoring === true && state === 'starting')) return false;
+  const isServed = answers.some(isServing);
+  const isRecovered = [self, ...answers].some((node) => node.isRecovered === true);
+  if (isRecovered && !isServed) return true;
+  const isCopy = self.isMember && self.isAlone && !self.isOriginal;
   if (awaitedPeers(self, peers) !== undefined)
     return isCopy || peers.some(({ isMember, stored }) => isMember && stored?.isOriginal === false);
-  return isCopy && !peers.some(({ stored }) => stored?.isOriginal === true || stored?.state === 'serving');
+  return isCopy && !isServed && !answers.some(({ isOriginal }) => isOriginal === true);
+}
+
+/** Release 0.3.0 reports no state, and serves without this check. */
+function isServing({ state = 'serving' }: StoredData): boolean {
+  return state === 'serving';
 }
 
 export function waitingText(ids: readonly NodeId[]): string {

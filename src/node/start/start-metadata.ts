@@ -129,9 +129,10 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
 
 async function recoveryOptionsOf({ self, layout, rollback, recovery, restoreMarker }: MetadataPlan) {
   return {
-    rollback: { ...rollback, isRecoveredCopy: recovery?.isCopy === true },
+    rollback: { ...rollback, isRecovered: recovery !== undefined },
     isForming: layout.record?.metadata?.change?.forming === true,
-    isCarriedOver: (await ifExists(readFile(restoreMarker, 'utf8'))) === CARRIED_OVER,
+    isCarriedOver:
+      recovery === undefined && (await ifExists(readFile(restoreMarker, 'utf8'))) === CARRIED_OVER,
     reportedBy: recovery?.hasReport === true ? self : undefined,
     hasLostNodes: recovery?.hasLostNodes === true,
   };

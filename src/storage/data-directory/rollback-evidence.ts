@@ -58,11 +58,6 @@ export async function isOriginal(directory: DataDirectory): Promise<boolean> {
   return times !== undefined && Math.abs(times.ctimeMs - times.mtimeMs - DAY_MS) < STAMP_TOLERANCE_MS;
 }
 
-/** Unlike `!isOriginal`, this is false for a view that was never stamped. */
-export async function isCopy(directory: DataDirectory): Promise<boolean> {
-  return (await ifExists(stat(stampFile(directory)))) !== undefined && !(await isOriginal(directory));
-}
-
 /** The peers that the node had when it last served, even if its directory was restored since. */
 export async function notedPeers(directory: DataDirectory): Promise<readonly NodeId[]> {
   const names = (await ifExists(readdir(peersDirectory(directory)))) ?? [];

@@ -3,7 +3,10 @@
 import { readFileSync } from 'node:fs';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { PredastoreError } from '../../../src/base/core/errors.ts';
+import { askStream } from '../../../src/cluster/node-recovery/recovery-peers.ts';
 import { HISTORY } from '../../../src/metadata/records/kinds.ts';
+import { RECOVERY } from '../../../src/metadata/recovery/provisional-recovery.ts';
 import { VERSION_SUBJECT } from '../../../src/metadata/subjects.ts';
 import { HISTORY_SUBJECT } from '../../../src/metadata/view/history-notes.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';
@@ -61,6 +64,41 @@ test.each([4, 5, 6])(
     expect(await restore(FORMING)).toMatchObject({ id: second.id, sinceMs: second.sinceMs });
   },
 );
+
+const rollback = (isRecovered) => ({
+  ...{ peers: [], disks: [], isMember: true, isOriginal: true, isRecovered },
+  startsAlone: async () => false,
+  onWaiting: () => undefined,
+});
+
+test.each([
+  ['with its view', () => opened.directory],
+  ['without a view', () => planes.directory()],
+])('a machine that looks untouched and is recovered %s begins a history', async (_name, directory) => {
+  const mark = () => opened.plane.records(RECOVERY).read('');
+  expect([await restart({ rollback: rollback(false) }), await mark()]).toEqual([undefined, undefined]);
+  const first = await restart({ rollback: rollback(true) }, await directory());
+  expect(first.upTo).toBe((await mark()).upTo);
+  await opened.plane.records(RECOVERY).change('', () => undefined);
+  expect(await restart({ rollback: rollback(false) })).toEqual(first);
+  expect((await restart({ rollback: rollback(true) }, await directory())).id).not.toBe(first.id);
+});
+
+test('a start that is repeated after a restore keeps the report of that restore', async () => {
+  await restore({ reportedBy: 1 });
+  await restart({ rollback: rollback(true) });
+  expect(await opened.plane.records(RECOVERY).read('')).toMatchObject({ reportedBy: 1 });
+});
+
+test('a restore that is interrupted after its notes counts as no stream, and is continued', async () => {
+  const other = await planes.open(nats.urls, 2);
+  await other.plane.close();
+  const onRestore = () => Promise.reject(new PredastoreError('invalid-config', 'interrupted'));
+  await expect(restore({ onRestore })).rejects.toThrow();
+  expect(await askStream(other.bus.control)).toBeUndefined();
+  opened = await planes.open(nats.urls, 1, opened.directory, { restores: true });
+  expect((await history()).upTo).toBe(opened.plane.lineage.restoredUpTo);
+});
 
 test('the time of a history exceeds that of the last one, which a wrong clock has dated', async () => {
   const sinceMs = Date.now() + 1e10;

@@ -10,6 +10,8 @@ const ANSWERS = {
   original: { state: 'waiting', isOriginal: true },
   copy: { state: 'waiting', isOriginal: false },
   fenced: { state: 'fenced', isOriginal: false },
+  recovered: { state: 'recovering', isRecovered: true },
+  restoring: { state: 'starting', isRecovered: true, isRestoring: true },
   'earlier-release': {},
 };
 
@@ -74,15 +76,26 @@ test.each([
   [1, 'copy', 'copy', false],
   [1, 'copy recovered', 'copy', true],
   [1, 'copy recovered', 'guess:silent', true],
-  [3, 'copy recovered', 'member:original member:original', false],
+  [1, 'original recovered', 'guess:silent', true],
+  [1, 'original recovered', 'original', true],
+  [1, 'original recovered', 'serving', false],
+  [1, 'original recovered', 'earlier-release', false],
+  [1, 'original', 'recovered', true],
+  [3, 'copy recovered', 'member:original member:original', true],
+  [3, 'original recovered', 'member:original member:silent', true],
+  [3, 'original recovered', 'member:original member:serving', false],
+  [3, 'original recovered', 'member:restoring member:recovered', false],
+  [3, 'original', 'member:original member:recovered', true],
+  [3, 'original', 'member:serving member:recovered', false],
+  [3, 'original', 'member:original member:original', false],
   [3, 'original alone', 'member:copy member:silent', true],
 ])(
   'with %i replicas, the stream of a member (%s) beside %s may be outdated: %s',
   (replicas, node, peers, expected) => {
-    const [isOriginal, isAlone, isRecoveredCopy] = ['original', 'alone', 'recovered'].map((word) =>
+    const [isOriginal, isAlone, isRecovered] = ['original', 'alone', 'recovered'].map((word) =>
       node.includes(word),
     );
-    const self = { isMember: true, hasWaited: true, replicas, isOriginal, isAlone, isRecoveredCopy };
+    const self = { isMember: true, hasWaited: true, replicas, isOriginal, isAlone, isRecovered };
     expect(mayBeOutdated(self, peersOf(peers))).toBe(expected);
   },
 );
