@@ -162,6 +162,13 @@ export function firstVersion(
   return versioning === 'Suspended' ? { versionId, nullVersion: true } : { versionId };
 }
 
+/** Whether the shards of a write record another versioning state than its bucket has now. */
+export function hasOutdatedVersioning(context: ObjectContext, write: Write, record: ObjectRecord): boolean {
+  const versioning = versioningOf(context, write.bucket);
+  if (versioning === undefined || record.blobs.length === 0 || hasGivenId(write, record)) return false;
+  return record.versionId === undefined || (record.nullVersion === true) !== (versioning === 'Suspended');
+}
+
 function newVersionId({ clock, random }: ObjectContext, after: string | undefined): string {
   return composeVersionId(clock.nowMs(), random.bytes(CHANCE_BYTES), after);
 }

@@ -82,7 +82,7 @@ import { NameList, type NamedKeys } from './name-list.ts';
 import type { SnapshotsReport } from './snapshot-loader.ts';
 import { StreamReplay, type TruncatedStream } from './stream-replay.ts';
 import { ViewFiller } from './view-filler.ts';
-import { WriteFates } from './write-fates.ts';
+import { withoutAbandonedAttempts, WriteFates } from './write-fates.ts';
 import { CLOCK_SLACK_MS, withAscendingIds, type WriteOrder } from './write-order.ts';
 import { findBuckets, restoredBucket } from './found-buckets.ts';
 
@@ -375,8 +375,11 @@ class MetadataRebuild {
     return deleted;
   }
 
+  readonly #laterWrites = (group: readonly FoundEmbeddedRecord[]): readonly FoundEmbeddedRecord[] =>
+    withoutAbandonedAttempts(group).filter(({ write }) => !this.#fates.isKnown(write));
+
   async #restoreGroup(group: readonly FoundEmbeddedRecord[]): Promise<void> {
-    const news = group.filter(({ write }) => !this.#fates.isKnown(write));
+    const news = this.#laterWrites(group);
     const readable = news.filter(({ sealed }) => this.#blobs.isReadable(sealed.record));
     this.#counts.unreadable += news.length - readable.length;
     const [first] = group;

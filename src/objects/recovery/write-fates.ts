@@ -2,7 +2,7 @@
 // backup, or it is later. Afterwards it names the later writes that are lost, and lists those to dismiss.
 
 import type { BlobRecord } from '../../contracts/records.ts';
-import { writeTimeMs, type WriteId } from '../../base/core/ids.ts';
+import { NULL_VERSION, writeTimeMs, type WriteId } from '../../base/core/ids.ts';
 import { RECLAIM_GRACE_MIN_MS } from '../../base/core/limits.ts';
 import { uploadSubject, versionName } from '../../metadata/subjects.ts';
 import type { View } from '../../metadata/view/view.ts';
@@ -72,7 +72,7 @@ export class WriteFates {
     const lost = new NameList();
     for (const group of this.#plan.seals.groups()) {
       const kept = group.filter(({ write }) => this.#isInView(write));
-      const missed = group.find(
+      const missed = withoutAbandonedAttempts(group).find(
         (found) =>
           !this.isKnown(found.write) &&
           replay?.covers(found) !== true &&
@@ -167,6 +167,22 @@ function endedBeforeBackup(found: FoundEmbeddedRecord, { backup, order, blobs }:
     return isBefore || (lacksShard && order.isFuture(beganMs));
   const ageMs = backup.takenMs - beganMs;
   return lacksShard && (isBefore ? Math.abs(ageMs) : ageMs) >= RECLAIM_GRACE_MIN_MS;
+}
+
+/**
+ * Leaves out the `null` writes whose request stored the same body again, because versioning had changed
+ * (write/put-object.ts). They were never committed, and must not replace the `null` version.
+ */
+export function withoutAbandonedAttempts(
+  group: readonly FoundEmbeddedRecord[],
+): readonly FoundEmbeddedRecord[] {
+  const requestOf = ({ record }: EmbeddedRecord): string => `${record.etag} ${record.request}`;
+  const last = new Map(group.map(({ sealed }) => [requestOf(sealed), sealed]));
+  return group.filter(
+    (found) =>
+      slotOf(found) !== NULL_VERSION ||
+      last.get(requestOf(found.sealed))?.in?.versioning === found.sealed.in?.versioning,
+  );
 }
 
 /** Of the writes of a key or an upload, those with the same slot replace each other. */

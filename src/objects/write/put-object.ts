@@ -3,8 +3,12 @@
 // An overwrite is atomic because the shards become durable first and one metadata commit follows. Until that
 // commit, readers see the old object. If anything fails before it, the new shards are deleted and the old
 // object is untouched.
+//
+// Invariant: a write commits only under the versioning state that its shards record, because a recovery
+// learns from them whether it is the `null` version. If that state changes first, the body is stored again.
 
 import { assert } from '../../base/core/assert.ts';
+import { ContentionError, PredastoreError } from '../../base/core/errors.ts';
 import { dropBlobs, journalMissing, missingShardsOf } from './after-write.ts';
 import {
   commitOnce,
@@ -17,22 +21,34 @@ import {
   type CommitResult,
 } from '../commit/commit-object.ts';
 import { unconditional } from '../conditions.ts';
-import { isKeyRefusal, newKeyRecord, unlock } from '../customer-key.ts';
+import { isKeyRefusal, newKeyRecord, unlock, type ObjectCipher } from '../customer-key.ts';
 import { LATE_MS, withStorableArrival } from '../commit/arrival.ts';
-import { firstVersion, hasGivenId, replicaOf, retained, versioningOf } from '../commit/next-version.ts';
+import {
+  firstVersion,
+  hasGivenId,
+  hasOutdatedVersioning,
+  replicaOf,
+  retained,
+  versioningOf,
+  viewed,
+} from '../commit/next-version.ts';
 import { addressOf } from '../read/find-record.ts';
+import { openRange } from '../read/open-range.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
 import { isQuotaRefusal, withRoomForObject } from '../commit/within-quota.ts';
 import { keepsProtection, protectionError } from '../commit/rewrite-protection.ts';
 import { fingerprintOf } from '../commit/rewrite-source.ts';
 import { withPendingWrite, type PendingWrite } from './pending-write.ts';
-import { checksumsOf, storeBody, type BodyToStore, type StoredBody } from './store-body.ts';
+import { checksumsOf, storeBody, type StoredBody } from './store-body.ts';
 import { haveSameOrigins } from '../../contracts/blob-origin.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
-import type { IncomingBody } from '../../base/core/body.ts';
+import { releaseBody, type IncomingBody } from '../../base/core/body.ts';
 import type { Reservation } from '../../metadata/quota/quota-gate.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { PutOutcome, PutRequest } from '../object-store.ts';
+
+/** How often one body is stored while the versioning state of its bucket keeps changing. */
+const ATTEMPTS_MAX = 3;
 
 export async function putObject(
   context: ObjectContext,
@@ -42,43 +58,82 @@ export async function putObject(
 ): Promise<PutOutcome> {
   const before = unconditional(request.conditions) ? UNCONDITIONAL : await decideCommit(context, request);
   if (before.kind === 'refused') return { kind: before.verdict };
+  const { customerKey } = request;
+  const keyRecord = customerKey && newKeyRecord(context.random, customerKey);
+  const cipher = unlock(keyRecord, customerKey);
+  assert(!isKeyRefusal(cipher), 'a key fits the record that was made of it');
   return withRoomForObject(context, request, body.lengthBytes, (reservation) =>
-    withPendingWrite(context.metadata, async (pending): Promise<PutOutcome> => {
-      pending.cancellation = request.cancellation;
-      const { record, nearFull, overflow } = await store(context, request, { body, signal, pending });
-      // A caller that has gone may have written the key again elsewhere.
-      signal.throwIfAborted();
-      // If this throws, the commit may have taken place. Either way the orphan collector gets the shards.
-      const outcome = await commit(
-        context,
-        request,
-        { record: withoutDefaultRetention(request, request.amend?.(record) ?? record), pending, reservation },
-        before,
-      );
-      if (outcome.kind !== 'committed') return outcome;
-      journalMissing(context, request, record.blobs);
-      return {
-        kind: 'stored',
-        record: outcome.record,
-        missingShards: missingShardsOf(outcome.record.blobs),
-        nearFull,
-        overflow,
-      };
-    }),
+    storeAndCommit(context, request, { body, signal, keyRecord, cipher, reservation, before, number: 1 }),
   );
+}
+
+interface Attempt {
+  readonly body: IncomingBody;
+  readonly signal: AbortSignal;
+  readonly keyRecord: ObjectRecord['customerKey'];
+  readonly cipher: ObjectCipher | undefined;
+  readonly reservation: Reservation | undefined;
+  /** The decision from before the body was stored. Only the first attempt has it. */
+  readonly before: CommitBasis | undefined;
+  readonly number: number;
+}
+
+function storeAndCommit(context: ObjectContext, request: PutRequest, attempt: Attempt): Promise<PutOutcome> {
+  const { signal, reservation, before } = attempt;
+  return withPendingWrite(context.metadata, async (pending): Promise<PutOutcome> => {
+    pending.cancellation = request.cancellation;
+    const { record, nearFull, overflow } = await store(context, request, attempt, pending);
+    // A caller that has gone may have written the key again elsewhere.
+    signal.throwIfAborted();
+    // If this throws, the commit may have taken place. Either way the orphan collector gets the shards.
+    const outcome = await commit(
+      context,
+      request,
+      { record: withoutDefaultRetention(request, request.amend?.(record) ?? record), pending, reservation },
+      before,
+    );
+    if (outcome.kind === 'versioning-changed')
+      return storeAgain(context, request, attempt, record).finally(outcome.dropShards);
+    if (outcome.kind !== 'committed') return outcome;
+    journalMissing(context, request, record.blobs);
+    return {
+      kind: 'stored',
+      record: outcome.record,
+      missingShards: missingShardsOf(outcome.record.blobs),
+      nearFull,
+      overflow,
+    };
+  });
+}
+
+/** The client cannot send the body a second time, so it is read from the shards of the last attempt. */
+async function storeAgain(
+  context: ObjectContext,
+  request: PutRequest,
+  last: Attempt,
+  { blobs, size }: ObjectRecord,
+): Promise<PutOutcome> {
+  if (last.number === ATTEMPTS_MAX) throw new ContentionError('the versioning of the bucket');
+  const opened = await openRange(context, blobs, { start: 0, end: size });
+  if (opened.kind === 'gone')
+    throw new PredastoreError('shards-unavailable', 'the shards of the upload are gone; write again');
+  const stored = opened.read(last.cipher);
+  const { announced, skipsMd5 = false } = last.body;
+  const claims = last.body.claims();
+  const body = { lengthBytes: size, bytes: stored.bytes, announced, skipsMd5, claims: () => claims };
+  const bucket = viewed(context, request.bucket) ?? request.bucket;
+  const next = { ...last, body, before: undefined, number: last.number + 1 };
+  return storeAndCommit(context, { ...request, bucket }, next).finally(() => releaseBody(stored));
 }
 
 function store(
   context: ObjectContext,
   request: PutRequest,
-  { body, signal, pending }: Pick<BodyToStore<ObjectRecord>, 'body' | 'signal' | 'pending'>,
+  { body, signal, keyRecord, cipher }: Attempt,
+  pending: PendingWrite,
 ): Promise<StoredBody<ObjectRecord>> {
   const modified = new Date(context.clock.nowMs()).toISOString();
   const version = replicaOf(context, request) ?? firstVersion(context, request.bucket);
-  const { customerKey } = request;
-  const keyRecord = customerKey && newKeyRecord(context.random, customerKey);
-  const cipher = unlock(keyRecord, customerKey);
-  assert(!isKeyRefusal(cipher), 'a key fits the record that was made of it');
   return storeBody<ObjectRecord>(context, {
     object: request,
     storageClass: request.properties?.storageClass,
@@ -142,6 +197,11 @@ function withoutDefaultRetention(request: PutRequest, record: ObjectRecord): Obj
 
 type Committed = CommitResult & { readonly kind: 'committed' };
 
+interface VersioningChanged {
+  readonly kind: 'versioning-changed';
+  readonly dropShards: () => void;
+}
+
 interface Uncommitted {
   readonly record: ObjectRecord;
   readonly pending: PendingWrite;
@@ -153,11 +213,13 @@ async function commit(
   context: ObjectContext,
   request: PutRequest,
   { record, pending, reservation }: Uncommitted,
-  first: CommitBasis,
-): Promise<Exclude<PutOutcome, { readonly kind: 'stored' }> | Committed> {
+  first: CommitBasis | undefined,
+): Promise<Exclude<PutOutcome, { readonly kind: 'stored' }> | Committed | VersioningChanged> {
   const { errorIfVersioned } = request;
   const isVersioned = (): boolean => versioningOf(context, request.bucket) !== undefined;
-  const condition = (): boolean => pending.isIntact() && (errorIfVersioned === undefined || !isVersioned());
+  const isOutdated = (): boolean => hasOutdatedVersioning(context, request, record);
+  const condition = (): boolean =>
+    pending.isIntact() && !isOutdated() && (errorIfVersioned === undefined || !isVersioned());
   const target = { condition, reservation, ...request };
   let isFirstTry = true;
   // A versioned commit is a batch. A single NATS server that loses power can keep a part of it, including the
@@ -182,6 +244,7 @@ async function commit(
         dropUnlessStored();
         throw errorIfVersioned();
       }
+      if (isOutdated()) return { kind: 'versioning-changed', dropShards: dropUnlessStored } as const;
       const ending = await commitOnce(context, target, record, decision).catch((error: unknown) => {
         if (isQuotaRefusal(error)) dropUnlessStored();
         throw error;
@@ -190,6 +253,7 @@ async function commit(
       return ending;
     }),
   );
+  if (outcome.kind === 'versioning-changed') return outcome;
   // If the bucket was deleted, the record existed for a moment and a copy may name its blobs. The reclaim
   // queue handles them.
   if (outcome.kind !== 'committed' && outcome.kind !== 'no-such-bucket') dropUnlessStored();
