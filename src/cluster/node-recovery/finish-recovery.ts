@@ -432,6 +432,7 @@ class Recovery {
     const report = await rebuildView({
       ...{ nodes: [target], target, keys, completesUploads: this.#completesUploads, applies: true },
       copy: holder && (await verifyBackup(await this.#obtain(holder.id, 'backup'))),
+      goesBack: this.#reports.some(({ isRebuild }) => isRebuild),
       recordFiles: await this.#obtainRecords(),
       stream: facts && truncatedStream(connection, facts, this.#runtime),
     });

@@ -3,6 +3,7 @@
 import type { BackupFile } from '../../objects/recovery/backup-directory.ts';
 import type { BackupRestoreReport, ReplayReport } from '../../objects/recovery/metadata-rebuild.ts';
 import type { NamedKeys } from '../../objects/recovery/name-list.ts';
+import type { KeptOriginals } from '../../objects/recovery/replaced-objects.ts';
 import type { CompletionReport } from './complete-view.ts';
 import type { ShardMetadataReport } from './shard-metadata.ts';
 
@@ -15,6 +16,7 @@ export function shardMetadataLines(report: ShardMetadataReport): readonly string
     ...describeShards(report),
     ...describeLists([[report.reopened, REOPENED]]),
     ...(report.copied === undefined ? [] : describeCopied(report.copied)),
+    ...(report.originals === undefined ? [] : describeOriginals(report.originals)),
     ...report.refusedCopies.map(({ path, reason }) => `Passed over: ${path}: ${reason}`),
     ...(report.replayed === undefined ? [] : describeReplayed(report.replayed)),
     `${report.copied === undefined ? 'Without a backup' : 'Of the changes after the backup'}, only uploads with content return (docs/reference/recovered-data.md).`,
@@ -129,6 +131,13 @@ function describeCopied(copied: BackupRestoreReport): readonly string[] {
     ...describeSnapshots(copied.snapshots),
     ...describeLists(lists),
   ];
+}
+
+function describeOriginals({ snapshots, versions }: KeptOriginals): readonly string[] {
+  return describeLists([
+    [snapshots, 'new snapshots keep the objects of the backup that later writes replace'],
+    [versions, 'noncurrent null versions of the backup get an id, so that later writes do not replace them'],
+  ]);
 }
 
 function describeLists(lists: readonly (readonly [NamedKeys, string])[]): readonly string[] {

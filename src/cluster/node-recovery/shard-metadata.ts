@@ -62,6 +62,8 @@ export interface ShardMetadataPlan {
 
 export interface RebuildSources extends Omit<ShardMetadataPlan, 'fromCopies'> {
   readonly copy: VerifiedBackup | undefined;
+  /** See `RebuildPlan`. */
+  readonly goesBack?: boolean;
   readonly stream?: TruncatedStream | undefined;
   /** The exported records of other nodes. */
   readonly recordFiles: readonly string[];
@@ -175,6 +177,7 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
       completesUploads,
       nowMs: systemClock.nowMs(),
       wasFinalized,
+      goesBack: plan.goesBack,
       // The backup may have outdated definitions of the storage classes.
       layout: layout?.storageClasses && layout,
       stream,

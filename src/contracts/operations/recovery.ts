@@ -10,6 +10,14 @@ const upload = {
   upload_id: text([1, 64], 'The multipart upload.'),
 };
 
+const cursor = {
+  bucket: text([1, 255], 'The bucket of the last version that was examined.'),
+  key: text([1, 1024], 'Its key.'),
+  version_id: text([1, 64], 'Its id.'),
+  newer: counter('The noncurrent versions of that key so far.'),
+  successor_ms: counter('The time from which the age of that version counts.'),
+};
+
 export const adminRecovery = operation('AdminRecovery', {
   kind: 'change',
   about:
@@ -18,6 +26,7 @@ export const adminRecovery = operation('AdminRecovery', {
   errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
   actions: namedActions({
     deletions: 'read',
+    expiring: 'read',
     node: 'read',
     uploads: 'read',
     complete: 'change',
@@ -27,10 +36,11 @@ export const adminRecovery = operation('AdminRecovery', {
   }),
   request: {
     action: oneOf(
-      ['deletions', 'node', 'uploads', 'complete', 'abort', 'resume', 'accept'],
-      '`deletions` reports what the restored rules would delete, `node` what only the answering node knows, and `uploads` the reopened uploads. `complete` and `abort` end one of those. `resume` allows re-encoding. Before cluster version 5, send it and `accept` to every node. Absent: only the state.',
+      ['deletions', 'expiring', 'node', 'uploads', 'complete', 'abort', 'resume', 'accept'],
+      '`deletions` reports what the restored rules would delete, `expiring` every recovered version that they will delete or hide, `node` what only the answering node knows, and `uploads` the reopened uploads. `complete` and `abort` end one of those. `resume` allows re-encoding. Before cluster version 5, send it and `accept` to every node. Absent: only the state.',
     ).optional(),
     upload: object(upload, 'The upload to end, or after which `uploads` continues.').optional(),
+    after: object(cursor, 'For `expiring`: the `next` of the last reply.').optional(),
     force: flag(
       '`complete` disregards the `obstacle`, and `accept` leaves reopened uploads to the lifecycle rules. Default false.',
     ).optional(),
@@ -46,7 +56,7 @@ export const adminRecovery = operation('AdminRecovery', {
       object({
         kind: text(
           64,
-          '`backup`, `buckets`, `unrestored`, `guessed`, `disabled-keys`, `unreferenced`, `held-disk`, `expiry`, `rules`, `snapshots` or `keys`.',
+          '`backup`, `buckets`, `originals`, `original-versions`, `unrestored`, `guessed`, `disabled-keys`, `unreferenced`, `held-disk`, `expiry`, `expiring`, `rules`, `snapshots` or `keys`.',
         ),
         count: counter('How many there are.'),
         names: list(20, text(2048), 'The first of them.'),
@@ -64,6 +74,20 @@ export const adminRecovery = operation('AdminRecovery', {
       }),
       'For `uploads`: those that were open at the recovery and have parts. Empty after the last one.',
     ).optional(),
+    expiring: list(
+      500,
+      object({
+        bucket: upload.bucket,
+        key: upload.key,
+        version_id: text(64, 'Absent in a bucket that was never versioned.').optional(),
+        modified: text(64, 'When the version was written.'),
+        rule: text(1024, 'The id of the lifecycle rule.'),
+        action: oneOf(['delete', 'hide'], '`hide`: the rule adds a delete marker, and the version stays.'),
+        date: text(64, 'When the rule acts at the earliest. It may have passed.'),
+      }),
+      'For `expiring`, by bucket and key. It may be empty before the list ends.',
+    ).optional(),
+    next: object(cursor, 'For `expiring`. Absent at the end of the list.').optional(),
     refusal: text(1024, 'Why `complete` or `abort` has changed nothing.').optional(),
   },
 });

@@ -25,6 +25,7 @@ const reportFields = fields(
     ...{ lost: named, incomplete: named, guessed: named, contested: named, reassembled: named },
     withoutSettings: named,
     copied: fields({}, { takenMs: count, undecided: named, early: named, keptKeys: named, leftOut: named }),
+    originals: fields({ snapshots: named, versions: named }, {}),
     later: fields({}, { overwritten: named, leftOut: named }),
   },
 );
@@ -56,6 +57,8 @@ async function reportedFindings({ directory }: Parts): Promise<readonly Finding[
   return [
     ...findingOf('backup', { count: backups.length, names: backups }),
     ...findingOf('buckets', report?.withoutSettings),
+    ...findingOf('originals', report?.originals?.snapshots),
+    ...findingOf('original-versions', report?.originals?.versions),
     ...findingOf('unrestored', lost, incomplete),
     ...findingOf(
       'guessed',

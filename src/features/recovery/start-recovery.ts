@@ -9,6 +9,8 @@ import { SlowCount } from '../../objects/survey/slow-count.ts';
 import { resultHandlers, type OperationTable } from '../../s3/service/handler.ts';
 import type { Feature, FeatureContext } from '../feature.ts';
 import { previewDeletions } from './deletion-preview.ts';
+import { expiringFinding, listExpiring } from './expiring-versions.ts';
+import type { Finding } from './finding.ts';
 import { nodeFindings } from './node-findings.ts';
 import { ReopenedUploads } from './reopened-uploads.ts';
 
@@ -20,7 +22,12 @@ const UPLOADS_PER_REPLY = 100;
 export function startRecovery(node: FeatureContext, { clock, logger }: Runtime) {
   const stopping = new AbortController();
   const sources = { ...node, clock, startedMs: clock.nowMs(), stopping: stopping.signal };
-  const searches = { deletions: () => previewDeletions(sources), node: () => nodeFindings(sources) };
+  const deletions = async (): Promise<readonly Finding[]> => {
+    const recovery = await node.recovery.read();
+    const due = await previewDeletions(sources);
+    return recovery === undefined ? due : [...due, ...(await expiringFinding(sources, recovery))];
+  };
+  const searches = { deletions, node: () => nodeFindings(sources) };
   const counts = {
     deletions: new SlowCount(clock, searches.deletions),
     node: new SlowCount(clock, searches.node),
@@ -40,6 +47,8 @@ export function startRecovery(node: FeatureContext, { clock, logger }: Runtime) 
     const recovery = await node.recovery.read();
     const state = stateOf(recovery);
     if (action === undefined || action === 'accept' || action === 'resume') return state;
+    if (action === 'expiring')
+      return { ...state, ...(recovery && (await listExpiring(sources, recovery, request.after))) };
     if (action === 'deletions' || action === 'node') return { ...state, ...(await find(action)) };
     return {
       ...state,

@@ -24,6 +24,7 @@
 //     Otherwise it is added if it is the newest of its key. Both are reported.
 //   - An upload that began before the backup and is not open in it had already ended.
 //   - The snapshots of the backup keep their contents (snapshot-loader.ts).
+//   - If the operator goes back to the backup, what later writes replace is kept (replaced-objects.ts).
 //
 // A truncated stream overrules both for the time that it covers (stream-replay.ts).
 //
@@ -79,6 +80,7 @@ import { reassemble } from './appended-objects.ts';
 import { BackupLoader, type VerifiedBackup } from './backup-loader.ts';
 import { FoundBlobs, type ScannedNodes } from './found-blobs.ts';
 import { NameList, type NamedKeys } from './name-list.ts';
+import { keepReplacedObjects, type KeptOriginals } from './replaced-objects.ts';
 import type { SnapshotsReport } from './snapshot-loader.ts';
 import { StreamReplay, type TruncatedStream } from './stream-replay.ts';
 import { ViewFiller } from './view-filler.ts';
@@ -105,6 +107,8 @@ export interface RebuildPlan {
   readonly base?: BaseView;
   /** The backup to start from. Its records are checked against the shards. */
   readonly copy?: VerifiedBackup;
+  /** The operator has given up newer metadata for `copy`. Default false. */
+  readonly goesBack?: boolean | undefined;
   readonly stream?: TruncatedStream | undefined;
   /** The nodes whose shards were scanned. */
   readonly nodes: ScannedNodes;
@@ -159,6 +163,8 @@ export interface RebuildReport {
   readonly replayed?: ReplayReport;
   /** Present if a backup was used. */
   readonly copied?: BackupRestoreReport;
+  /** Present if the operator went back to a backup: where its replaced objects are. */
+  readonly originals?: KeptOriginals;
 }
 
 export interface ReplayReport {
@@ -199,6 +205,7 @@ type Counts = Record<
   Exclude<
     keyof RebuildReport,
     | 'copied'
+    | 'originals'
     | 'guessed'
     | 'reopened'
     | 'leftOpen'
@@ -271,12 +278,23 @@ class MetadataRebuild {
     await this.#copied?.load();
     if (copy !== undefined) this.#fates.findEnded(copy);
     if (layout !== undefined) await this.#filler.put(CLUSTER_SUBJECT, encodeRecord(layout));
+    const originals = await this.#keepOriginals();
     const deleted = await this.#restoreBuckets();
     await this.#restoreWrites();
     const takenMs = copy?.summary.takenMs ?? 0;
     await this.#copied?.snapshots.keepDeletedBuckets(deleted, new Date(takenMs).toISOString());
     const replayed = stream && (await this.#replayStream(stream));
-    return { ...(await this.#report()), ...(replayed && { replayed }) };
+    return { ...(await this.#report()), ...(replayed && { replayed }), ...originals };
+  }
+
+  async #keepOriginals(): Promise<Pick<RebuildReport, 'originals'>> {
+    const { view, seals, copy, goesBack } = this.#plan;
+    if (goesBack !== true || copy === undefined || this.#copied === undefined) return {};
+    const originals = await keepReplacedObjects({
+      ...{ view, copy, filler: this.#filler, blobs: this.#blobs, loader: this.#copied },
+      ...{ replay: this.#replay, groups: seals.groups(), laterWrites: this.#laterWrites },
+    });
+    return { originals };
   }
 
   async #restoreWrites(): Promise<void> {

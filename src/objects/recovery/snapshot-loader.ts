@@ -44,6 +44,7 @@ export class SnapshotLoader {
   readonly #filler: ViewFiller;
   readonly #lost: RetainedRow[] = [];
   readonly #created: string[] = [];
+  #taken = 0;
 
   constructor(view: View, filler: ViewFiller) {
     this.#view = view;
@@ -70,6 +71,16 @@ export class SnapshotLoader {
     await this.#filler.flush();
   }
 
+  /** Takes a snapshot of a bucket as the view has it now. Returns the bucket name under which it is read. */
+  async take({ id, name, account }: BucketRecord, created: string): Promise<string> {
+    const number = await this.#setCounter((this.#lastNumber() ?? SKIPPED_NUMBERS) + 1);
+    const record = { v: 1, number, account, created, buckets: [{ id, name, account }] } as const;
+    await this.#filler.put(snapshotSubject(number), encodeSnapshot(record));
+    await this.#filler.flush();
+    this.#taken += 1;
+    return snapshotBucketName({ id, name }, number);
+  }
+
   /**
    * Moves the objects of buckets that were deleted after the backup into new snapshots. Something has kept
    * their shards, such as a fork that took the bucket's name and that the rebuild cannot see. As live records
@@ -77,14 +88,8 @@ export class SnapshotLoader {
    */
   async keepDeletedBuckets(buckets: readonly BucketRecord[], created: string): Promise<void> {
     if (buckets.length === 0) return;
-    for (const { id, name, account } of buckets) {
-      if (this.#view.usage(id).objects === 0) continue;
-      const number = await this.#setCounter((this.#lastNumber() ?? SKIPPED_NUMBERS) + 1);
-      const record = { v: 1, number, account, created, buckets: [{ id, name, account }] } as const;
-      await this.#filler.put(snapshotSubject(number), encodeSnapshot(record));
-      await this.#filler.flush();
-      this.#created.push(snapshotBucketName({ id, name }, number));
-    }
+    for (const bucket of buckets)
+      if (this.#view.usage(bucket.id).objects > 0) this.#created.push(await this.take(bucket, created));
     await this.#removeLiveRecords(new Set(buckets.map(({ id }) => id)));
     await this.#filler.flush();
   }
@@ -120,7 +125,7 @@ export class SnapshotLoader {
       for (const number of liveNumbers(this.#view.tables, row.bucketId))
         if (number > previous && number <= row.number) incomplete.add(number);
     }
-    const restored = this.#view.decoded.snapshots.all().length - this.#created.length;
+    const restored = this.#view.decoded.snapshots.all().length - this.#taken;
     return { restored, incomplete: [...incomplete].sort((a, b) => a - b), created: this.#created };
   }
 

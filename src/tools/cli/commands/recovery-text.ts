@@ -18,12 +18,30 @@ interface Report extends Pick<Reply, 'provisional' | 'since'> {
 export const NOT_PROVISIONAL = 'No recovery awaits acceptance.';
 const NAMES_SHOWN = 20;
 
+/** Everything that shards do not record. docs/reference/recovered-data.md has the same list. */
+const LOST_CHANGES = [
+  'objects: copies, renames, deletions, delete markers, restores and empty objects',
+  'properties of objects: tags, ACLs, locks, legal holds, storage classes and encryption keys',
+  'buckets: new and deleted ones, forks, versioning, policies, lifecycle rules and all other settings',
+  'snapshots: new and deleted ones, their locks and their schedules',
+  'access: access keys, users, roles, identity providers and their policies, also their removal',
+  'the cluster: KMS keys, quotas, rate limits, webhooks, sites, settings, weights and failure domains',
+];
+
 /** The title and the advice for each kind of finding. */
 const SECTIONS: Readonly<Record<string, readonly [string, string]>> = {
   backup: ['The backup that was used', 'Of the changes after it, uploads with content have returned.'],
   buckets: [
     'Buckets that have returned without their settings',
     'Set their policies, rules, encryption and default retention again.',
+  ],
+  originals: [
+    'Snapshots with the objects of the backup that later writes have replaced',
+    'They stay after acceptance. In BUCKET-snap-NUMBER-s3alias, S3 clients read the bucket as the backup had it. "predastore snapshot diff NUMBER BUCKET" lists the changes. Copy objects back, or run "predastore snapshot restore NUMBER BUCKET/PREFIX", which also deletes the keys that were added there. Then run "predastore snapshot remove NUMBER".',
+  ],
+  'original-versions': [
+    'Noncurrent null versions of the backup that were kept under a new id',
+    'Copy such a version onto its key to make it current, or delete it.',
   ],
   uploads: [
     'Reopened uploads, which may have been complete objects',
@@ -44,6 +62,10 @@ const SECTIONS: Readonly<Record<string, readonly [string, string]>> = {
   expiry: [
     'Buckets in which lifecycle rules would delete now',
     'Change the rule, or lock the versions again.',
+  ],
+  expiring: [
+    'Recovered objects that lifecycle rules will delete or hide',
+    'A move, tag, lock or legal hold that saved one of them may be lost. Repeat it, or disable the rule until you have checked them. "predastore recovery expiring" lists them all.',
   ],
   rules: ['Buckets with lifecycle rules', 'A rule that was removed or changed may be back.'],
   snapshots: ['Snapshots that schedules would delete', 'Change the schedule, or lock them again.'],
@@ -69,8 +91,8 @@ export function reportLines(report: Report): readonly string[] {
     `The recovery of ${since.replace(/\.\d+/, '')} is provisional: the nodes delete only what clients delete.`,
     ...lines,
     '',
-    'Repeat recent changes of locks, legal holds, rules, policies and access keys, which may be lost.',
-    'Recent copies, renames, deletions and empty objects may be lost too.',
+    'Repeat your recent changes of these kinds, which may be lost:',
+    ...LOST_CHANGES.map((kinds) => `  ${kinds}`),
     'Then run "predastore recovery accept".',
   ];
 }

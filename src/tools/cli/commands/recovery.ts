@@ -3,12 +3,15 @@
 
 import type { NodeId } from '../../../base/core/ids.ts';
 import { counted, nodeList } from '../../../cluster/health/phrases.ts';
+import { expiringText } from '../../../contracts/expiring-text.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { CommandError, EXIT, misuse } from '../command.ts';
 import type { RECOVERY } from '../declarations/recovery.ts';
 import type { Input } from '../input.ts';
+import { jsonText } from '../json-output.ts';
+import { processOutput, writeLines } from '../store/output.ts';
 import { confirm } from './confirm.ts';
-import { printOutcome, type NodeCalls, type Outcome } from './node-calls.ts';
+import { printOutcome, withCalls, type NodeCalls, type Outcome } from './node-calls.ts';
 import { NOT_PROVISIONAL, reportLines, uploadLine, type Finding, type Upload } from './recovery-text.ts';
 
 type Flags = Input<typeof RECOVERY>['flags'];
@@ -29,6 +32,8 @@ export function recovery(input: Input<typeof RECOVERY>): Promise<number> {
   const endsUploads = subcommand === 'complete' || subcommand === 'abort';
   if (endsUploads && (flags.all === true) === (flags.upload ?? []).length > 0)
     throw misuse('Choose the uploads with either --all or --upload ID.');
+  if (subcommand === 'expiring')
+    return withCalls(input, async (calls) => printExpiring(await clusterOf(calls), flags));
   return printOutcome(input, async (calls) => {
     const cluster = await clusterOf(calls);
     if (flags['dry-run'] === true) return status(cluster);
@@ -70,6 +75,24 @@ async function status(cluster: Cluster): Promise<Outcome> {
   }
   const json = { ...state, uploads: await reopenedUploads(cluster), findings, silent_nodes: silent };
   return { json, lines: reportLines(json) };
+}
+
+/** Prints each page before it asks for the next, because the list may have millions of lines. */
+async function printExpiring(cluster: Cluster, { json = false }: Flags): Promise<number> {
+  const output = processOutput(json, false);
+  let after: Reply['next'];
+  do {
+    const {
+      provisional,
+      expiring = [],
+      next,
+    } = await ask(cluster, { action: 'expiring', ...(after && { after }) });
+    if (!provisional) throw new CommandError(EXIT.failed, NOT_PROVISIONAL);
+    const lines = expiring.map((version) => (json ? jsonText(version) : expiringText(version)));
+    if (lines.length > 0) await writeLines(output, lines);
+    after = next;
+  } while (after !== undefined);
+  return EXIT.ok;
 }
 
 /** Resolves with the reason if the node does not answer. A node that still counts delays its reply. */

@@ -17,6 +17,9 @@ export const RECOVERY = {
   summary: 'review and accept a recovery that may have lost changes',
   subcommands: {
     status: { summary: 'list what needs a decision, and what the restored rules would delete' },
+    expiring: {
+      summary: 'list every recovered object that a lifecycle rule will delete or hide, with the date',
+    },
     complete: {
       summary: 'make objects of reopened multipart uploads, with their locks',
       options: { ...SELECTION, '--force': 'also if it replaces or hides an older object, or may lack parts' },
@@ -32,5 +35,6 @@ export const RECOVERY = {
   },
   options: JSON_OPTION,
   details: `Until you accept a recovery, the nodes serve, but delete only what clients delete.
-complete and abort exit with 1 if they kept an upload.`,
+complete and abort exit with 1 if they kept an upload.
+With --json, expiring prints one line for each version.`,
 } as const;

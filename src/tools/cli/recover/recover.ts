@@ -156,6 +156,7 @@ async function previewRebuild(plans: readonly RecoveryPlan[]): Promise<ShardMeta
     target,
     keys,
     copy,
+    goesBack: options.rebuilds,
     recordFiles: [],
     working,
     completesUploads,

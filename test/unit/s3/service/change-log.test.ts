@@ -54,8 +54,8 @@ const MIXED = {
   ),
   AdminMetadata: named('add move remove', 'node to force'),
   AdminRecovery: {
-    ...named('complete abort resume accept', 'upload force'),
-    reads: [{}, ...Object.values(byValue('action', 'deletions node uploads'))],
+    ...named('complete abort resume accept', 'upload after force'),
+    reads: [{}, ...Object.values(byValue('action', 'deletions expiring node uploads'))],
   },
   AdminReplication: {
     reads: [{}],

@@ -1,0 +1,96 @@
+// Keeps the objects of a backup that later writes are about to replace, when the operator goes back to that
+// backup. Those writes may be the mistake, and accepting the recovery deletes what no record names.
+//
+// A current object stays in a snapshot of its bucket. Snapshots hold no noncurrent versions, so a noncurrent
+// `null` version gets an id instead.
+
+import { hash } from 'node:crypto';
+import { composeVersionId, NULL_VERSION } from '../../base/core/ids.ts';
+import { missingSupport } from '../../contracts/cluster-version.ts';
+import type { ObjectRecord } from '../../contracts/records.ts';
+import { decoded, decodeObject, encodeObject } from '../../metadata/records/record-codec.ts';
+import { objectSubject, versionName, versionSubject } from '../../metadata/subjects.ts';
+import type { View } from '../../metadata/view/view.ts';
+import type { EmbeddedRecord } from '../write/embedded-record.ts';
+import type { BackupLoader, CopyParts } from './backup-loader.ts';
+import type { FoundEmbeddedRecord } from './embedded-record-table.ts';
+import type { FoundBlobs } from './found-blobs.ts';
+import { NameList, type NamedKeys } from './name-list.ts';
+import type { StreamReplay } from './stream-replay.ts';
+
+interface Parts extends Omit<CopyParts, 'asked'> {
+  readonly loader: BackupLoader;
+  readonly replay: StreamReplay | undefined;
+  readonly groups: Iterable<readonly FoundEmbeddedRecord[]>;
+  /** The writes of a group that the backup does not know, and that the rebuild will consider. */
+  readonly laterWrites: (group: readonly FoundEmbeddedRecord[]) => readonly FoundEmbeddedRecord[];
+}
+
+export interface KeptOriginals {
+  /** The bucket names under which the new snapshots are read. */
+  readonly snapshots: NamedKeys;
+  /** `bucket/key?versionId=…` of the versions that were `null`. */
+  readonly versions: NamedKeys;
+}
+
+/** Call it when the view has the backup and nothing else. */
+export async function keepReplacedObjects(parts: Parts): Promise<KeptOriginals> {
+  const { view, filler, copy, loader } = parts;
+  const [snapshots, versions] = [new NameList(), new NameList()];
+  const bucketIds = new Set<string>();
+  for (const group of parts.groups) {
+    const sealed = group[0]?.sealed;
+    if (sealed === undefined || sealed.upload !== undefined) continue;
+    const { bucket, key } = sealed;
+    const { current, noncurrent } = replacedAt(parts, sealed, group);
+    if (current !== undefined) bucketIds.add(bucket);
+    if (noncurrent === undefined) continue;
+    const renamed = withOwnId(noncurrent);
+    // Both have the same row in the view if the version had an internal id, so the removal comes first.
+    await filler.remove(versionSubject(bucket, NULL_VERSION, key));
+    await filler.put(versionSubject(bucket, versionName(renamed), key), encodeObject(renamed));
+    versions.add(loader.nameOf(bucket, key, versionName(renamed)));
+  }
+  await filler.flush();
+  const members = { isFinalized: view.decoded.isFinalized, list: () => [...copy.members.values()] };
+  // A member of a release without snapshots would delete their shards.
+  if (missingSupport(members) !== undefined) return { snapshots, versions };
+  const created = new Date(copy.summary.takenMs).toISOString();
+  for (const { record } of view.decoded.buckets.list())
+    if (bucketIds.has(record.id)) snapshots.add(await loader.snapshots.take(record, created));
+  return { snapshots, versions };
+}
+
+/** The readable records of the backup that the writes of one key, or a truncated stream, may replace. */
+function replacedAt(
+  { view, blobs, replay, laterWrites }: Parts,
+  { bucket, key }: EmbeddedRecord,
+  group: readonly FoundEmbeddedRecord[],
+): Partial<Record<'current' | 'noncurrent', ObjectRecord | undefined>> {
+  const replacesNull = laterWrites(group).some((found) => isReadableNullWrite(blobs, found));
+  const isReplayed = replay?.hasKey(bucket, key) === true;
+  if (!replacesNull && !isReplayed) return {};
+  const current = readableAt(view, blobs, objectSubject(bucket, key));
+  return {
+    current: current && (isReplayed || versionName(current) === NULL_VERSION) ? current : undefined,
+    noncurrent: replacesNull ? readableAt(view, blobs, versionSubject(bucket, NULL_VERSION, key)) : undefined,
+  };
+}
+
+function isReadableNullWrite(blobs: FoundBlobs, { sealed }: FoundEmbeddedRecord): boolean {
+  if (sealed.upload !== undefined) return false;
+  return versionName(sealed.record) === NULL_VERSION && blobs.isReadable(sealed.record);
+}
+
+function readableAt(view: View, blobs: FoundBlobs, subject: string): ObjectRecord | undefined {
+  const record = decoded(view.recordAt(subject), decodeObject)?.record;
+  return record !== undefined && record.deleteMarker !== true && blobs.isReadable(record)
+    ? record
+    : undefined;
+}
+
+/** An object from before versioning has no internal id. It stays the oldest version of its key. */
+function withOwnId({ nullVersion: _null, ...record }: ObjectRecord): ObjectRecord {
+  const unique = hash('sha256', `${record.etag} ${record.modified}`, 'buffer');
+  return { ...record, versionId: record.versionId ?? composeVersionId(0, unique, undefined) };
+}
