@@ -84,8 +84,9 @@ export async function copyVersion(
   // The version was read from the view, so its hold exists. The bucket's settings may be older than that.
   await parts.holds?.wait({ bucket: version.bucket.name, keys: [version.key] });
   const isOrigin = await isOriginOf(version);
-  if (isOrigin === 'yes' || (await hasCopy(parts, version)))
-    return updateCopy(parts, version, isOrigin !== 'no');
+  const isThere = isOrigin === 'yes' || (await hasCopy(parts, version));
+  if (isThere === true) return updateCopy(parts, version, isOrigin !== 'no');
+  if (isThere !== false) return fail(parts, version, isThere);
   // Only a disabled ACL was to be sent, which must not undo a deletion at the destination.
   if (isDelivered(version) && version.isVerified !== true)
     return skip(parts, version, completed(version, nameOf(version.copy)));

@@ -11,11 +11,11 @@ export const WORTH_ASKING_BYTES = 1024 * 1024;
 const VERSION_HEADER = 'x-amz-version-id';
 const SECOND_MS = 1000;
 
-/** False: the version is to be sent, if that is safe. */
+/** False: the version is to be sent, if that is safe. A refusal: the store does not tell. */
 export async function hasCopy(
   parts: Pick<CopyParts, 'metadata'>,
   version: AddressedVersion,
-): Promise<boolean> {
+): Promise<boolean | SiteRefusal> {
   const { record, copy, destination, isCurrent } = version;
   if (copy?.version === undefined) {
     const isNew = copy === undefined && record.replication === 'PENDING';
@@ -25,27 +25,37 @@ export async function hasCopy(
   }
   // An earlier release sent this version as if a client had written it.
   if (destination.store !== 'other') return copy.version !== '' && hasVersion(version, copy.version);
-  if (await isLost(parts, version, copy.version)) return false;
+  const lost = await isLost(parts, version, copy.version);
+  if (lost !== false) return lost === true ? false : lost;
   return !isCurrent || isUpToDate(parts, version);
 }
 
 /**
  * If a copy is missing below newer data, and the bucket is not younger than the version, the store's own
- * clients or rules have removed it.
+ * clients or rules have removed it. A refusal does not show that the copy is missing, and a second copy would
+ * lack the ACL and the locks of the first.
  */
 async function isLost(
   parts: Pick<CopyParts, 'metadata'>,
   version: AddressedVersion,
   copyId: string,
-): Promise<boolean> {
+): Promise<boolean | SiteRefusal> {
   const { destination, remote, key, record } = version;
   if (copyId === '' || destination.isUnversioned === true) {
     const isNewest = record.deleteMarker !== true && !hasNewerCopy(version);
     return isNewest && isEmpty(await remote.send({ method: 'HEAD', key }));
   }
-  if (await hasVersion(version, copyId)) return false;
+  const answer = await remote.send({ method: 'HEAD', key, query: { versionId: copyId } });
+  if (showsVersion(answer, record, copyId)) return false;
   const { createdMs = destination.failure === undefined ? 0 : Infinity } = destination;
-  return createdMs > Date.parse(record.modified) || (await isOvertaken(parts, version)) === false;
+  const isBucketYounger = createdMs > Date.parse(record.modified);
+  if (answer.kind === 'refused' && isDenied(answer)) {
+    const served = await remote.send({ method: 'HEAD', key });
+    // The key of the site may only write.
+    if (isDenied(served)) return isBucketYounger || unlessCurrent(version, answer) === false;
+    if (!isEmpty(served)) return answer;
+  }
+  return isBucketYounger || (await isOvertaken(parts, version)) === false;
 }
 
 /** Whether a store without versions now has another object in the place of the copy. */
@@ -108,7 +118,10 @@ function isOvertakenByRecords(version: AddressedVersion): boolean | undefined {
 }
 
 async function hasVersion({ remote, key, record }: AddressedVersion, versionId: string): Promise<boolean> {
-  const answer = await remote.send({ method: 'HEAD', key, query: { versionId } });
+  return showsVersion(await remote.send({ method: 'HEAD', key, query: { versionId } }), record, versionId);
+}
+
+function showsVersion(answer: SiteAnswer, record: AddressedVersion['record'], versionId: string): boolean {
   if (answer.kind === 'refused') return record.deleteMarker === true && answer.status === 405;
   return answer.headers[VERSION_HEADER] === versionId;
 }

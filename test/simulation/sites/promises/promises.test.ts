@@ -20,9 +20,11 @@ const RARE_SEEDS = [
   30401, // An origin is restored just after it has sent a version with a later lock.
   40033, // The reply to a second copy at another store is lost.
   50570, // A store without versions refuses HEAD, and has the last copy of an expired and discarded version.
+  51860, // Another store refuses one HEAD for a copy that it has.
   52278, // The same for a noncurrent version.
   52319, // An origin is restored to before tags that travelled with the bytes.
   52643, // Both sites are restored, one soon after the other.
+  53985, // A site loses a version with an unsent ACL, and gets it back.
 ];
 const drawn = Array.from({ length: count }, (_, index) => first + index);
 const seeds = only === undefined ? [...drawn, ...RARE_SEEDS] : [only];
