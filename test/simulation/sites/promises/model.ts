@@ -278,6 +278,8 @@ export class Model {
       // A disabled ACL shows as private, and is sent as private.
       if (there[name] === 'private' && this.onceWithoutAcls.size > 0) return [];
       const { value, site } = version.changes[name][index];
+      // `from` has lost its own change together with the version, which is private now only until its ACL follows.
+      if (value === 'private' && site === from && index > oldest.acl) return [];
       const isThere = this.#indexOf(version, name, there[name], index) >= 0;
       // Nothing shortens a COMPLIANCE retention, and no verification weakens a lock that a restore brought back.
       const mayStay = there[name].startsWith('COMPLIANCE') || restored?.[name] === there[name];
