@@ -11,10 +11,24 @@ export const STEP_NAMES = {
   keys: 'erasing KMS keys',
   orphans: 'collecting orphans',
   protection: 'lowering protection',
+  replication: 'replicating by restored rules',
+  webhooks: 'posting to restored webhooks',
 } as const;
 
 export type GatedStep = keyof typeof STEP_NAMES;
 export const GATED_STEPS = Object.keys(STEP_NAMES) as readonly GatedStep[];
+
+/** These send data to other systems. Holding them has a price, so only a provisional recovery does. */
+export type SendingStep = Extract<GatedStep, 'replication' | 'webhooks'>;
+export const DELETING_STEPS = GATED_STEPS.filter((step) => step !== 'replication' && step !== 'webhooks');
+
+/** The most steps that a recovery can have released, including those for one bucket or webhook. */
+export const RELEASES_MAX = 64;
+
+/** Names a step for one bucket or webhook, by its id. */
+export function stepFor(step: GatedStep, id: string): string {
+  return `${step}:${id}`;
+}
 
 export const HOLD_TEXT_MAX = 1024;
 

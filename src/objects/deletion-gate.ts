@@ -1,17 +1,19 @@
-// Admits every irreversible step that no client has asked for. A task asks right before each step, and
-// decides what is due by the time that the gate returns. test/contract/deletion-gate.test.ts finds code that
-// does not.
+// Admits every irreversible step that no client has asked for: a deletion, or sending data to another system.
+// A task asks right before each step, and decides what is due by the time that the gate returns.
+// test/contract/deletion-gate.test.ts finds code that does not.
 //
 // The gate does not know why the metadata or the time may be wrong. The parts that do know add holds.
 
 import type { TrustedTime } from '../base/platform/trusted-time.ts';
-import { GATED_STEPS, type GatedStep } from '../contracts/deletion-holds.ts';
+import { DELETING_STEPS, stepFor, type GatedStep } from '../contracts/deletion-holds.ts';
 
 export interface Hold {
   /** A constant word, because it labels a metric. */
   readonly cause: string;
-  /** Default: all. */
+  /** Default: all that delete. */
   readonly steps?: readonly GatedStep[];
+  /** The exceptions for single buckets and webhooks, as `stepFor` names them. */
+  readonly released?: readonly string[] | undefined;
   /** The steps are admitted, but become due late. */
   readonly onlyDelays?: boolean;
   /** Full sentences, as is `remedy`. */
@@ -37,15 +39,18 @@ export class DeletionGate {
     this.#sources.push(source);
   }
 
-  /** Undefined while the step is held. */
-  admit(step: GatedStep): TrustedTime | undefined {
-    return this.refusalOf(step) === undefined ? this.#time : undefined;
+  /** Undefined while the step is held. `id` is that of the bucket or the webhook that would send. */
+  admit(step: GatedStep, id?: string): TrustedTime | undefined {
+    return this.refusalOf(step, id) === undefined ? this.#time : undefined;
   }
 
   /** Why the step is held, with the remedy. Undefined if it is admitted. */
-  refusalOf(step: GatedStep): string | undefined {
+  refusalOf(step: GatedStep, id?: string): string | undefined {
     const hold = this.holds.find(
-      ({ steps = GATED_STEPS, onlyDelays }) => onlyDelays !== true && steps.includes(step),
+      ({ steps = DELETING_STEPS, released = [], onlyDelays }) =>
+        onlyDelays !== true &&
+        steps.includes(step) &&
+        (id === undefined || !released.includes(stepFor(step, id))),
     );
     return hold && `${hold.reason} ${hold.remedy}`;
   }

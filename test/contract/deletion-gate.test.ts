@@ -1,5 +1,6 @@
 // Code that deletes or weakens stored data either asks the deletion gate, or is listed here with the reason why
-// it need not. A new task that deletes therefore fails this test until it asks.
+// it need not. A new task that deletes therefore fails this test until it asks. Likewise, every background
+// task is listed with what it does during a provisional recovery.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
@@ -13,7 +14,7 @@ const DESTROYS = new RegExp(
     String.raw`\b(deleteSnapshot|removeObject|withdrawVersion|transitionObject|discardRecord)\(`,
   ].join('|'),
 );
-const ASKS = /(gate|parts)\s*\.(admit|refusalOf)\(/;
+const ASKS = /([gG]ate|parts)\s*\.(admit|refusalOf)\(/;
 
 const EXEMPT = {
   'A client or an operator has asked for it.': [
@@ -68,4 +69,51 @@ test('only the listed files delete without asking the gate', () => {
 
 test.each(GATED_STEPS)('some task asks the gate for the step %s', (step) => {
   expect(sources.some(({ text }) => ASKS.test(text) && text.includes(`'${step}'`))).toBe(true);
+});
+
+/** The background tasks of features and objects that wait for the acceptance of a recovery, and who asks. */
+const HELD_TASKS = {
+  'features/kms/erasure/key-erasure': ['keys', 'features/kms/erasure/key-erasure'],
+  'features/kms/kms-keys': ['keys', 'features/kms/key-deletion'],
+  'features/replication/replicator': ['replication', 'features/replication/leader-term'],
+  'features/snapshots/schedule-runner': ['snapshots', 'features/snapshots/schedule-runner'],
+  'features/webhooks/dispatch-session': ['webhooks', 'features/webhooks/webhook-sender'],
+  'features/webhooks/dispatcher': ['webhooks', 'features/webhooks/webhook-sender'],
+  'objects/maintenance/maintenance': ['expiry', 'objects/maintenance/lifecycle'],
+};
+
+const RUNNING_TASKS = {
+  'It writes only within the store, and what it missed could not be written later.': [
+    'features/access-log/log-queues',
+    'features/events/event-publisher',
+    'features/iam/key-uses',
+  ],
+  'It only observes, or reports what it has observed.': [
+    'features/kms/vault-health',
+    'features/recovery/disk-holds',
+    'features/recovery/recovery-state',
+    'features/replication/status/inventory',
+    'features/spinifex/node-status/node-status-port',
+    'features/traffic/traffic-exchange',
+    'objects/maintenance/lost/missing-secrets',
+  ],
+  'It keeps data readable.': [
+    'features/kms/copies/key-copies',
+    'features/kms/vault-login',
+    'objects/maintenance/repair-coverage',
+    'objects/maintenance/repair-queue',
+  ],
+  'It completes what a client has asked for.': ['objects/maintenance/reclaimer'],
+};
+
+test('every background task either waits during a provisional recovery, or has a reason to run', () => {
+  const tasks = sources.filter(
+    ({ name, text }) => /^(features|objects)\//.test(name) && text.includes('new Task('),
+  );
+  const decided = [...Object.keys(HELD_TASKS), ...Object.values(RUNNING_TASKS).flat()];
+  expect(tasks.map(({ name }) => name).sort()).toEqual(decided.sort());
+});
+
+test.each(Object.entries(HELD_TASKS))('%s asks the gate', (_task, [step, file]) => {
+  expect(sources.find(({ name }) => name === file).text).toMatch(new RegExp(`${ASKS.source}'${step}'`));
 });

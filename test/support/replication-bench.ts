@@ -17,6 +17,7 @@ import { StatusReport } from '../../src/features/replication/status/status-repor
 import { UnreplicatedVersions } from '../../src/features/replication/status/unreplicated-versions.ts';
 import { TransferGate } from '../../src/features/replication/transfer-gate.ts';
 import { VersionReader } from '../../src/features/replication/version-reader.ts';
+import { openGate } from './open-gate.ts';
 import { TestClock } from './test-clock.ts';
 import { someBucket } from './sample-records.ts';
 import { ObjectBench } from './object-bench.ts';
@@ -42,6 +43,7 @@ export function memoryValues() {
 export class ReplicationBench {
   clock = new TestClock();
   values = memoryValues();
+  deletionGate = openGate(this.clock);
   #position = { sequence: 0 };
   #lease = {
     take: async () => this.#position,
@@ -131,6 +133,7 @@ export class ReplicationBench {
     const replicator = new Replicator({
       ...{ ...common, controls, report, values },
       lease: this.#lease,
+      deletionGate: this.deletionGate,
       openFeed: async (listener, signal) => this.#feed(listener, signal),
       newSiteReplicator: (access, signal) => {
         const uploads = new OpenUploads({ values, prefix: 'upload', places: 1, abort: async () => {} });

@@ -131,7 +131,9 @@ function otherHandlers(parts) {
     ...keyOperations(absent('ServiceUnavailable'), parts, async () => ({})),
     ...kmsOperations(parts.keyService),
     ...renameOperations(parts, parts.renameStore ?? ((request) => authorizeRename(parts, request))),
-    ...replicationOperations(parts, parts.sites ?? { access: absent(), admin: absent() }),
+    ...replicationOperations(parts, parts.sites ?? { access: absent(), admin: absent() }, {
+      releaseFor: async () => undefined,
+    }),
     ...signInOperations({ ...stsParts, signIn: absent() }),
     ...stsOperations(stsParts),
     ...webhookOperations(parts, webhooks),

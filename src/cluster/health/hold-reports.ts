@@ -2,7 +2,7 @@
 
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { Task } from '../../base/platform/task.ts';
-import { GATED_STEPS, HOLD_TEXT_MAX, STEP_NAMES } from '../../contracts/deletion-holds.ts';
+import { DELETING_STEPS, HOLD_TEXT_MAX, STEP_NAMES } from '../../contracts/deletion-holds.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import type { DeletionGate, Hold } from '../../objects/deletion-gate.ts';
 
@@ -11,7 +11,7 @@ const INTERVAL_MS = 10_000;
 export function holdStatusOf({ holds }: DeletionGate): Pick<ReplyOf<'AdminStatus'>, 'deletion_holds'> {
   const reports = holds.map((hold) => ({
     cause: hold.cause,
-    steps: [...(hold.steps ?? GATED_STEPS)],
+    steps: [...(hold.steps ?? DELETING_STEPS)],
     only_delays: hold.onlyDelays === true,
     summary: summaryOf(hold),
     reason: hold.reason.slice(0, HOLD_TEXT_MAX),
@@ -31,7 +31,7 @@ export function startHoldReports(gate: DeletionGate, { clock, logger, metrics }:
     const { holds } = gate;
     gauge.clear();
     for (const hold of holds) {
-      const { cause, steps = GATED_STEPS, reason, remedy } = hold;
+      const { cause, steps = DELETING_STEPS, reason, remedy } = hold;
       for (const held of steps) gauge.set(1, { step: held, cause });
       if (!logged.includes(cause))
         logger.warn('automatic deletions wait', { cause, steps: summaryOf(hold), reason, remedy });
@@ -43,6 +43,6 @@ export function startHoldReports(gate: DeletionGate, { clock, logger, metrics }:
   return new Task({ name: 'reporting held deletions', clock, ...timing, step }).start(logger);
 }
 
-function summaryOf({ steps = GATED_STEPS }: Hold): string {
+function summaryOf({ steps = DELETING_STEPS }: Hold): string {
   return steps.map((step) => STEP_NAMES[step]).join(', ');
 }

@@ -46,6 +46,13 @@ const finding = declareFindings({
     meaning: 'Replication is paused.',
     remedy: 'Run "predastore replication resume".',
   },
+  'replication-held': {
+    severity: 'warning',
+    meaning:
+      'Replication waits because a recovery may have brought back a removed rule, so new writes have no copy.',
+    remedy:
+      'Remove the rules in "predastore recovery status" that you do not want, and run "predastore replication resume".',
+  },
   'replication-behind': {
     severity: 'warning',
     meaning: 'A version has waited for six hours.',
@@ -62,6 +69,12 @@ const finding = declareFindings({
     meaning: 'Lifecycle rules keep expired versions that another site may lack, so these still take space.',
     remedy:
       'Let replication catch up, or remove its rule or site to give those versions up. They go within an hour, or with "predastore tasks start lifecycle".',
+  },
+  'webhook-held': {
+    severity: 'warning',
+    meaning:
+      'A recovery may have brought back a removed webhook, so its events wait. A full backlog drops the oldest.',
+    remedy: 'Remove the webhook, or confirm its address with "predastore webhook set NAME --url URL".',
   },
   'webhook-behind': {
     severity: 'warning',
@@ -132,11 +145,23 @@ export function reencodingFindingsOf(
 /** Only the node that replicates reports any counts. */
 export function replicationFindingsOf({ status }: NodeObservation, nowMs: number): readonly Detection[] {
   if (status?.replication === undefined) return [];
-  const { state, oldest, failed_versions: failed = 0, excluded = {} } = status.replication;
+  const {
+    state,
+    oldest,
+    failed_versions: failed = 0,
+    excluded = {},
+    held_buckets: held = 0,
+  } = status.replication;
   return detected(
     failed > 0 &&
       finding('replication-failed', [], `Other sites have refused ${counted(failed, 'version')}.`),
     state === 'paused' && finding('replication-paused', []),
+    held > 0 &&
+      finding(
+        'replication-held',
+        [],
+        `Since the recovery, writes to ${counted(held, 'bucket')} are not replicated.`,
+      ),
     isOlder(oldest, BACKLOG_AGE_MAX_MS, nowMs) &&
       finding('replication-behind', [], `A version from ${oldest} is not replicated yet.`),
     UNINTENDED_EXCLUSIONS.some((cause) => (excluded[cause] ?? 0) > 0) && finding('replication-excluded', []),
@@ -148,10 +173,13 @@ export function webhookFindingsOf(webhooks: Webhooks | string, nowMs: number): r
   if (typeof webhooks === 'string')
     return [general('not-reported', [], `The state of the webhooks is unknown: ${webhooks}`)];
   return webhooks.flatMap(
-    ({ name, backlog, dropped, failure, oldest_event: oldest = '', last_drop: drop }) => {
+    ({ name, backlog, dropped, failure, held, oldest_event: oldest = '', last_drop: drop }) => {
       const drops = drop !== undefined && !isOlder(drop, BACKLOG_AGE_MAX_MS, nowMs);
+      const counts = `with ${counted(backlog, 'event')} waiting and ${dropped} dropped`;
+      if (held === true)
+        return finding('webhook-held', [], `Webhook ${name} is held since the recovery, ${counts}.`);
       const cause = failure === undefined ? 'has fallen behind' : `fails (${failure})`;
-      const text = `Webhook ${name} ${cause}, with ${counted(backlog, 'event')} waiting and ${dropped} dropped.`;
+      const text = `Webhook ${name} ${cause}, ${counts}.`;
       if ((drops && failure !== undefined) || isOlder(oldest, BACKLOG_AGE_MAX_MS, nowMs))
         return finding('webhook-behind', [], text);
       return failure === undefined && !drops ? [] : finding('webhook-failing', [], text);

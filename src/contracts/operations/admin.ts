@@ -18,6 +18,9 @@ const replicationSummary = object(
     oldest: text(64),
     failed_versions: counter('Versions that a destination refused.').optional(),
     excluded: dictionary(64, integer(Number.MAX_SAFE_INTEGER)).optional(),
+    held_buckets: counter(
+      'Buckets whose rules wait for the review of a recovery; absent if none does.',
+    ).optional(),
   },
   'A recent summary of `s3.admin.replication`; absent before 0.7.0.',
 );

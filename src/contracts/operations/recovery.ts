@@ -2,6 +2,7 @@
 
 import { namedActions } from '../admin-actions.ts';
 import { operation } from '../declaration.ts';
+import { RELEASES_MAX } from '../deletion-holds.ts';
 import { counter, flag, list, object, oneOf, text } from '../shape.ts';
 
 const upload = {
@@ -49,14 +50,18 @@ export const adminRecovery = operation('AdminRecovery', {
     provisional: flag('A recovery awaits acceptance.'),
     since: text(64, 'When it took place.').optional(),
     up_to: counter('Records up to this revision come from it.').optional(),
-    released: list(64, text(64), 'The steps that the operator has allowed separately.').optional(),
+    released: list(
+      RELEASES_MAX,
+      text(64),
+      'The steps that were allowed separately. `STEP:ID` allows one for a single bucket or webhook.',
+    ).optional(),
     counting: flag('The node is still collecting the findings. Repeat the request.').optional(),
     findings: list(
       32,
       object({
         kind: text(
           64,
-          '`backup`, `buckets`, `originals`, `original-versions`, `unrestored`, `guessed`, `disabled-keys`, `unreferenced`, `held-disk`, `expiry`, `expiring`, `rules`, `snapshots` or `keys`.',
+          '`backup`, `buckets`, `originals`, `original-versions`, `unrestored`, `guessed`, `disabled-keys`, `unreferenced`, `held-disk`, `expiry`, `expiring`, `rules`, `snapshots`, `keys`, `replication`, `webhooks`, `disclosures` or `locking-schedules`.',
         ),
         count: counter('How many there are.'),
         names: list(20, text(2048), 'The first of them.'),

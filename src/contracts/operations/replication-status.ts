@@ -55,7 +55,7 @@ export const adminReplication = operation('AdminReplication', {
   request: {
     action: oneOf(
       ['pause', 'resume', 'verify'],
-      'Applies to the whole cluster within seconds. `verify` asks the destinations for every replicated version and sends again what they lack.',
+      'Applies to the whole cluster within seconds. `resume` also ends the hold of a provisional recovery on replication. `verify` asks the destinations for every replicated version and sends again what they lack.',
     ).optional(),
     refill: object(
       { site: text([1, 64]), bucket: text([1, 255], 'Only this source bucket.').optional() },

@@ -89,6 +89,7 @@ export const adminListWebhooks = operation('AdminListWebhooks', {
         oldest_event: time('When the oldest waiting event entered the backlog.'),
         last_delivery: time('When the endpoint last accepted an event.'),
         failure: text(1024, 'The last failure, while an event waits for a retry.').optional(),
+        held: flag('Its events wait for the review of a recovery; absent if they do not.').optional(),
         last_drop: time('When events were last dropped.'),
         last_drop_reason: text(32, '`overflow`, `not-allowed` or `discarded`.').optional(),
         by_account: list(

@@ -26,7 +26,7 @@ const NODE_STATUS = fields(
   room_bytes sync_ms`),
     machine_findings: fields('check result detail remedy code severity'),
     deletion_holds: fields('cause steps only_delays summary reason remedy'),
-    replication: fields('state oldest failed_versions'),
+    replication: fields('state oldest failed_versions held_buckets'),
     metadata_mirrors: fields('state disks separate problem'),
     storage_classes:
       fields(`name disk_kind data_shards parity_shards write_floor overflow pending capacity_bytes used_bytes
@@ -64,7 +64,7 @@ const HEALTH = fields(
 
 const WEBHOOK = fields(
   `name arn accounts secrets has_bearer_token has_ca backlog dropped oldest_event last_delivery
-  failure last_drop last_drop_reason`,
+  failure held last_drop last_drop_reason`,
   { url: urlOrigin, by_account: fields('account backlog dropped') },
 );
 

@@ -8,7 +8,7 @@ import { settledWithin } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { supervise, Task, warnOfFailure } from '../../base/platform/task.ts';
 import type { StatusCache } from '../../cluster/health/status-cache.ts';
-import { GATED_STEPS } from '../../contracts/deletion-holds.ts';
+import { DELETING_STEPS } from '../../contracts/deletion-holds.ts';
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { PeerNotice, plainText, type Subscription } from '../../net/bus/peer-endpoint.ts';
 import type { Hold } from '../../objects/deletion-gate.ts';
@@ -43,7 +43,7 @@ export class DiskHolds {
     const ids = [...this.#holders, ...(isOwn ? [this.#parts.self] : [])].sort((a, b) => a - b);
     return {
       cause: 'held-disk',
-      steps: GATED_STEPS.filter((step) => step !== 'orphans' || isOwn || !this.#allowsOrphans),
+      steps: DELETING_STEPS.filter((step) => step !== 'orphans' || isOwn || !this.#allowsOrphans),
       reason: `A disk of node ${ids.join(', ')} is held, so the metadata may be outdated.`,
       remedy:
         'Run "predastore recovery status", which lists the keys on it and your choices. If that node is down, start or remove it.',

@@ -8,7 +8,13 @@
 import type { NodeId } from '../../base/core/ids.ts';
 import { DONE, Task, warnOfFailure } from '../../base/platform/task.ts';
 import { VERSION_5 } from '../../contracts/cluster-version.ts';
-import { GATED_STEPS, type GatedStep } from '../../contracts/deletion-holds.ts';
+import {
+  GATED_STEPS,
+  RELEASES_MAX,
+  stepFor,
+  type GatedStep,
+  type SendingStep,
+} from '../../contracts/deletion-holds.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { SINGLE } from '../../metadata/records/record-kind.ts';
@@ -89,13 +95,16 @@ export class RecoveryState {
   /** Allows one step while the recovery stays provisional. */
   async release(step: GatedStep): Promise<void> {
     if (step === 'orphans') this.#diskHolds.allowOrphans();
-    const edit = (before: ProvisionalRecovery | undefined): ProvisionalRecovery | undefined =>
-      before === undefined || before.released?.includes(step) === true
-        ? before
-        : { ...before, released: [...(before.released ?? []), step] };
-    const { provisional } = this.#local.notes;
-    if (provisional !== undefined) await this.#local.update({ provisional: edit(provisional) });
-    if (this.#records.get(SINGLE) !== undefined) await this.#records.change(SINGLE, edit);
+    await this.#addRelease(step, RELEASES_MAX);
+  }
+
+  /**
+   * Allows a step for the bucket or webhook whose destination a client has just named. Above the limit it
+   * stays held, as its status says.
+   */
+  async releaseFor(step: SendingStep, id: string): Promise<void> {
+    if (this.#parts.gate.admit(step, id) !== undefined) return;
+    await this.#addRelease(stepFor(step, id), RELEASES_MAX - GATED_STEPS.length);
   }
 
   /** Allows re-encoding and moves between classes on every node. */
@@ -107,6 +116,18 @@ export class RecoveryState {
 
   async stop(): Promise<void> {
     await Promise.all([this.#task?.stop(), this.#diskHolds.stop()]);
+  }
+
+  async #addRelease(name: string, releasesMax: number): Promise<void> {
+    const edit = (before: ProvisionalRecovery | undefined): ProvisionalRecovery | undefined => {
+      const released = before?.released ?? [];
+      return before === undefined || released.includes(name) || released.length >= releasesMax
+        ? before
+        : { ...before, released: [...released, name] };
+    };
+    const { provisional } = this.#local.notes;
+    if (provisional !== undefined) await this.#local.update({ provisional: edit(provisional) });
+    if (this.#records.get(SINGLE) !== undefined) await this.#records.change(SINGLE, edit);
   }
 
   #hasRecords(): boolean {
@@ -158,11 +179,12 @@ export class RecoveryState {
   }
 }
 
-function holdOf(recovery: ProvisionalRecovery | undefined): Hold | undefined {
+export function holdOf(recovery: ProvisionalRecovery | undefined): Hold | undefined {
   if (recovery === undefined) return undefined;
   return {
     cause: 'recovery',
     steps: GATED_STEPS.filter((step) => recovery.released?.includes(step) !== true),
+    released: recovery.released,
     reason: 'The last recovery may have lost changes, and is provisional.',
     remedy: 'Review it with "predastore recovery status", and then run "predastore recovery accept".',
   };

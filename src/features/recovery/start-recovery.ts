@@ -12,6 +12,7 @@ import { previewDeletions } from './deletion-preview.ts';
 import { expiringFinding, listExpiring } from './expiring-versions.ts';
 import type { Finding } from './finding.ts';
 import { nodeFindings } from './node-findings.ts';
+import { outboundFindings } from './outbound-findings.ts';
 import { ReopenedUploads } from './reopened-uploads.ts';
 
 type Request = RequestOf<'AdminRecovery'>;
@@ -25,7 +26,8 @@ export function startRecovery(node: FeatureContext, { clock, logger }: Runtime) 
   const deletions = async (): Promise<readonly Finding[]> => {
     const recovery = await node.recovery.read();
     const due = await previewDeletions(sources);
-    return recovery === undefined ? due : [...due, ...(await expiringFinding(sources, recovery))];
+    if (recovery === undefined) return due;
+    return [...due, ...(await expiringFinding(sources, recovery)), ...(await outboundFindings(node))];
   };
   const searches = { deletions, node: () => nodeFindings(sources) };
   const counts = {
@@ -100,7 +102,10 @@ function stateOf(recovery: ProvisionalRecovery | undefined): Reply {
   };
 }
 
-/** `tasks start orphans --accept` and `rs resume` each allow their own step during a provisional recovery. */
+/**
+ * `tasks start orphans --accept`, `rs resume` and `replication resume` each allow their own step during a
+ * provisional recovery.
+ */
 function withReleases({ recovery }: FeatureContext, table: OperationTable): OperationTable {
   return {
     ...table,
@@ -108,6 +113,11 @@ function withReleases({ recovery }: FeatureContext, table: OperationTable): Oper
       const { start, accept: isAccepted } = call.parameters;
       if (start === 'orphans' && isAccepted === true) await recovery.release('orphans');
       return table.AdminMaintenance(call);
+    },
+    AdminReplication: async (call) => {
+      const reply = await table.AdminReplication(call);
+      if (call.parameters['action'] === 'resume') await recovery.release('replication');
+      return reply;
     },
     AdminErasure: async (call) => {
       const reply = await table.AdminErasure(call);

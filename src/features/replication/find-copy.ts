@@ -16,7 +16,7 @@ export async function hasCopy(
   parts: Pick<CopyParts, 'metadata'>,
   version: AddressedVersion,
 ): Promise<boolean | SiteRefusal> {
-  const { record, copy, destination, isCurrent } = version;
+  const { record, copy, destination } = version;
   if (copy?.version === undefined) {
     const isNew = copy === undefined && record.replication === 'PENDING';
     if (isNew && record.size < WORTH_ASKING_BYTES) return false;
@@ -25,15 +25,23 @@ export async function hasCopy(
   }
   // An earlier release sent this version as if a client had written it.
   if (destination.store !== 'other') return copy.version !== '' && hasVersion(version, copy.version);
-  const lost = await isLost(parts, version, copy.version);
+  return hasNamedCopy(parts, version, copy.version);
+}
+
+/** `copyId` is the id that another kind of store has given the copy. */
+async function hasNamedCopy(
+  parts: Pick<CopyParts, 'metadata'>,
+  version: AddressedVersion,
+  copyId: string,
+): Promise<boolean | SiteRefusal> {
+  const lost = await isLost(parts, version, copyId);
   if (lost !== false) return lost === true ? false : lost;
-  return !isCurrent || isUpToDate(parts, version);
+  return !version.isCurrent || isUpToDate(parts, version);
 }
 
 /**
  * If a copy is missing below newer data, and the bucket is not younger than the version, the store's own
- * clients or rules have removed it. A refusal does not show that the copy is missing, and a second copy would
- * lack the ACL and the locks of the first.
+ * clients or rules have removed it.
  */
 async function isLost(
   parts: Pick<CopyParts, 'metadata'>,
@@ -45,6 +53,16 @@ async function isLost(
     const isNewest = record.deleteMarker !== true && !hasNewerCopy(version);
     return isNewest && isEmpty(await remote.send({ method: 'HEAD', key }));
   }
+  return isVersionLost(parts, version, copyId);
+}
+
+/** A refusal does not show that the copy is missing, and a second one would lack its ACL and its locks. */
+async function isVersionLost(
+  parts: Pick<CopyParts, 'metadata'>,
+  version: AddressedVersion,
+  copyId: string,
+): Promise<boolean | SiteRefusal> {
+  const { destination, remote, key, record } = version;
   const answer = await remote.send({ method: 'HEAD', key, query: { versionId: copyId } });
   if (showsVersion(answer, record, copyId)) return false;
   const { createdMs = destination.failure === undefined ? 0 : Infinity } = destination;

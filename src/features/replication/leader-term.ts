@@ -1,7 +1,8 @@
 // The work of the node that holds the replication lease, from taking the lease to losing it.
 //
 // The change feed starts before any scan, so every version is found by one of the two. A pause stops only the
-// site replicators: the feed and the inventory keep counting.
+// site replicators: the feed and the inventory keep counting. So does a hold of the deletion gate, which
+// hides one bucket from the site replicators and keeps its verifications unfinished.
 
 import { setMaxListeners } from 'node:events';
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
@@ -10,6 +11,7 @@ import { messageOf } from '../../base/core/errors.ts';
 import type { MetadataStore } from '../../metadata/metadata-store.ts';
 import { decodeSummary } from '../../metadata/records/record-codec.ts';
 import { parseSubject } from '../../metadata/subjects.ts';
+import type { DeletionGate } from '../../objects/deletion-gate.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import { supervise } from '../../base/platform/task.ts';
@@ -30,6 +32,8 @@ const FULL_SCAN_INTERVAL_MS = 3_600_000;
  * escaped.
  */
 const PENDING_MARKS = ['":"PENDING"', '"state":"CHANGED"', '"replication":"REPLICA"'];
+const HELD =
+  'a recovery may have brought back a removed rule; review "predastore recovery status", then run "predastore replication resume"';
 
 export type TermAccess = Pick<
   SiteReplicatorParts,
@@ -41,6 +45,7 @@ export interface LeaderTermParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly reader: VersionReader;
   readonly sites: Pick<ReplicationSites, 'refresh' | 'route'>;
   readonly controls: Pick<Controls, 'read' | 'isPaused' | 'verify' | 'noteProgress' | 'mayStoreProgress'>;
+  readonly deletionGate: Pick<DeletionGate, 'admit'>;
   readonly values: DestinationWatchParts['values'];
   readonly openFeed: (listener: ChangeListener, signal: AbortSignal) => Promise<ReplicationFeed>;
   readonly newSiteReplicator: (access: TermAccess, signal: AbortSignal) => SiteReplicator;
@@ -62,13 +67,15 @@ export class LeaderTerm {
   /** By site name. A stopped replicator stays here until its last copy has ended. */
   readonly #running = new Map<string, RunningSite>();
   /**
-   * The buckets with replication rules, by id. `fingerprint` changes with the record and with the access to
-   * its sites.
+   * The buckets with replication rules, by id. `fingerprint` changes with the record, with the access to
+   * its sites and with its hold.
    */
   #buckets: ReadonlyMap<string, { readonly record: BucketRecord; readonly fingerprint: string }> = new Map();
   /** By site name: why some rule may not use the site. */
   readonly #refusals = new Map<string, string>();
   readonly #blocked = new Set<string>();
+  /** The buckets that the deletion gate holds, by id, each with the sites that its enabled rules may use. */
+  readonly #held = new Map<string, readonly string[]>();
   #feed: ReplicationFeed | undefined;
   #hasBuckets = false;
   #isPaused = false;
@@ -119,12 +126,19 @@ export class LeaderTerm {
     return this.#blocked;
   }
 
+  /** The number of buckets that would replicate if the deletion gate did not hold them. */
+  get heldBuckets(): number {
+    return [...this.#held.values()].filter((sites) => sites.length > 0).length;
+  }
+
   problemOf(site: string): string | undefined {
+    if (this.#heldAt(site).length > 0) return HELD;
     return this.#activeSite(site)?.problem ?? this.#refusals.get(site);
   }
 
   /** Why a pending version has not been sent to `site`; undefined if it only waits for its turn. */
   reasonFor(site: string, version: ScheduledVersion): string | undefined {
+    if (this.#held.has(version.bucket.id)) return HELD;
     return this.#isPaused ? 'replication is paused' : this.#activeSite(site)?.reasonFor(version);
   }
 
@@ -211,7 +225,11 @@ export class LeaderTerm {
 
   /** Lifecycle rules read the stored progress, so the end of a verification cannot wait for the lease. */
   async #noteProgress(sites: readonly string[]): Promise<void> {
-    const busy = sites.filter((site) => this.#activeSite(site)?.isVerifying !== false);
+    const busy = sites.filter(
+      (site) =>
+        this.#activeSite(site)?.isVerifying !== false ||
+        this.#heldAt(site).some((bucket) => this.#unfinished(site, bucket).length > 0),
+    );
     const hasFinishedSite = sites.some((site) => !busy.includes(site) && this.isVerifyingAt(site));
     if (busy.length === 0) this.#verifiedRequest = this.#verifyRequest;
     if (!hasFinishedSite) return;
@@ -237,6 +255,7 @@ export class LeaderTerm {
     const before = this.#buckets;
     this.#refusals.clear();
     this.#blocked.clear();
+    this.#held.clear();
     this.#buckets = new Map(
       replicated.map(({ record, revision }) => {
         const routes = record.settings?.replication?.Rules.map((rule) => {
@@ -246,7 +265,9 @@ export class LeaderTerm {
           if (rule.Status === 'Enabled') this.#blocked.add(route.siteName);
           return route;
         });
-        return [record.id, { record, fingerprint: JSON.stringify([revision, routes]) }];
+        const isHeld = this.#parts.deletionGate.admit('replication', record.id) === undefined;
+        if (isHeld) this.#hold(record);
+        return [record.id, { record, fingerprint: JSON.stringify([revision, routes, isHeld]) }];
       }),
     );
     for (const id of before.keys()) if (!this.#buckets.has(id)) this.inventory.remove(id);
@@ -257,6 +278,21 @@ export class LeaderTerm {
       for (const site of this.#running.keys())
         this.#activeSite(site)?.scan(record, this.#unfinished(site, record).length > 0);
     }
+  }
+
+  #hold(bucket: BucketRecord): void {
+    const sites = (bucket.settings?.replication?.Rules ?? [])
+      .filter(({ Status }) => Status === 'Enabled')
+      .map((rule) => this.#parts.sites.route(bucket, rule))
+      .flatMap(({ kind, siteName }) => (kind === 'allowed' ? siteName : []));
+    this.#held.set(bucket.id, sites);
+    for (const site of sites) this.#blocked.add(site);
+  }
+
+  #heldAt(site: string): readonly BucketRecord[] {
+    return [...this.#held].flatMap(([id, sites]) =>
+      sites.includes(site) ? (this.#buckets.get(id)?.record ?? []) : [],
+    );
   }
 
   #updateSites(wanted: readonly RemoteSite[]): void {
@@ -272,7 +308,7 @@ export class LeaderTerm {
     const access: TermAccess = {
       site,
       destinations: this.#destinations.destinationsAt(site),
-      bucketOf: (id) => this.#buckets.get(id)?.record,
+      bucketOf: (id) => (this.#held.has(id) ? undefined : this.#buckets.get(id)?.record),
       isRefill: (bucket) => this.#unfinished(name, bucket).some(({ refill }) => refill === true),
       isRecovered: (bucket) => this.#unfinished(name, bucket).some(({ recovered }) => recovered === true),
       pendingOnly: (id) => this.inventory.only(id, (counts) => (counts.get(name)?.pendingVersions ?? 0) > 0),

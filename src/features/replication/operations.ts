@@ -7,11 +7,16 @@ import { invalidArgument, invalidRequest, malformedXml } from '../../contracts/s
 import { onBucket, storeSetting, requiredSetting } from '../../s3/service/bucket-settings.ts';
 import { type ServiceParts, resultHandlers } from '../../s3/service/handler.ts';
 import { requireInstaller } from '../../s3/service/replication/permissions.ts';
+import type { RecoveryState } from '../recovery/recovery-state.ts';
 import type { Sites } from './sites/replication-sites.ts';
 
 type Given = RequestOf<'PutBucketReplication'>['ReplicationConfiguration'];
 
-export const replicationOperations = (parts: ServiceParts, sites: Sites) => ({
+export const replicationOperations = (
+  parts: ServiceParts,
+  sites: Sites,
+  recovery: Pick<RecoveryState, 'releaseFor'>,
+) => ({
   ...onBucket(parts, {
     GetBucketReplication: (bucket) => ({
       ReplicationConfiguration: requiredSetting(
@@ -31,7 +36,10 @@ export const replicationOperations = (parts: ServiceParts, sites: Sites) => ({
       const Rules = await sites.access.admit(bucket, installer, given.Rules);
       // Only now do the ARNs of one destination have the same text.
       requireDistinctPriorities(Rules);
-      return storeSetting(parts, bucket, 'replication', { ...given, Rules });
+      await storeSetting(parts, bucket, 'replication', { ...given, Rules });
+      // Only now, because the restored rules must not run in between.
+      await recovery.releaseFor('replication', bucket.id);
+      return {};
     },
     DeleteBucketReplication: (bucket) => storeSetting(parts, bucket, 'replication', undefined),
   }),

@@ -34,7 +34,7 @@ const RETRY_MAX_MS = { first: 25_000, others: 60_000 };
 export interface SiteReplicatorParts extends CopyParts, Pick<Runtime, 'logger' | 'random'> {
   readonly sites: Pick<ReplicationSites, 'route'>;
   readonly reader: VersionReader;
-  /** Undefined if the bucket has no replication rules. */
+  /** Undefined if the bucket has no replication rules, or if the deletion gate holds them. */
   readonly bucketOf: (id: string) => BucketRecord | undefined;
   /** Lets a scan skip the parts of a bucket where nothing is pending for this site. */
   readonly pendingOnly: (bucketId: string) => ScanOptions;

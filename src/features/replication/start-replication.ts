@@ -37,9 +37,10 @@ export function startReplication(node: FeatureContext, runtime: Runtime) {
   const cipher = new SecretCipher(deriveSecret(clusterKey, 'site secrets v1'));
   const catalog = { configured: config.sites, region: config.region, table: siteTable(metadata), cipher };
   const sites = openSites(catalog, runtime);
-  const { handlers, stop } = startReplicator(node, sites.connections, runtime);
+  const { handlers, status, stop } = startReplicator(node, sites.connections, runtime);
   return {
-    handlers: (service) => ({ ...replicationOperations(service, sites), ...handlers }),
+    handlers: (service) => ({ ...replicationOperations(service, sites, node.recovery), ...handlers }),
+    status,
     stop,
   } satisfies Feature;
 }
@@ -64,6 +65,7 @@ function startReplicator(node: FeatureContext, sites: ReplicationSites, runtime:
     report,
     lease,
     values,
+    deletionGate: node.gate,
     openFeed: (listener, signal) =>
       openChangeFeed({ connection: bus.control, metadata, ...common }, listener, signal),
     newSiteReplicator: (access, signal) => {

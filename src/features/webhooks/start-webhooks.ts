@@ -20,7 +20,7 @@ import { WEBHOOKS } from './webhook-records.ts';
 const METADATA_STORAGE_FRACTION = 0.1;
 
 export function startWebhooks(plan: FeatureContext, runtime: Runtime) {
-  const { config, self, metadata, clusterKey } = plan;
+  const { config, self, metadata, clusterKey, gate } = plan;
   const { clock, random } = runtime;
   const connection = plan.bus.control;
   const table = metadata.records(WEBHOOKS);
@@ -28,7 +28,7 @@ export function startWebhooks(plan: FeatureContext, runtime: Runtime) {
   const backlog = new BacklogStream({ connection, table });
   const cipher = new SecretCipher(deriveSecret(clusterKey, 'webhook secrets v1'));
   const logger = runtime.logger.child({ part: 'webhooks' });
-  const common = { table, backlog, cipher, statuses: new StatusStore(values), clock, random, logger };
+  const common = { table, backlog, cipher, gate, statuses: new StatusStore(values), clock, random, logger };
   const holder = `${self}.${random.bytes(6).toString('hex')}`;
   const dispatcher = new WebhookDispatcher({
     ...common,
@@ -41,6 +41,7 @@ export function startWebhooks(plan: FeatureContext, runtime: Runtime) {
   dispatcher.start();
   const admin = new WebhookAdmin({
     ...common,
+    recovery: plan.recovery,
     publishedSequence: () => publishedSequence(values),
     missingSupport: () => missingSupport(metadata.members, storageNodes(config)),
   });

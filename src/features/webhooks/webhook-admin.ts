@@ -11,6 +11,8 @@ import { allowsAccount, webhookArn, WEBHOOKS_MAX, type WebhookRecord } from '../
 import { sumOf } from '../../base/core/amounts.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import type { DeletionGate } from '../../objects/deletion-gate.ts';
+import type { RecoveryState } from '../recovery/recovery-state.ts';
 import {
   BACKLOG_STREAM,
   type BacklogCount,
@@ -35,6 +37,8 @@ export interface WebhookAdminParts extends Pick<Runtime, 'clock' | 'logger' | 'r
   readonly backlog: BacklogStream;
   readonly statuses: StatusStore;
   readonly cipher: SecretCipher;
+  readonly gate: Pick<DeletionGate, 'admit'>;
+  readonly recovery: Pick<RecoveryState, 'releaseFor'>;
   /** The sequence of the metadata stream up to which every event has entered its backlog. */
   readonly publishedSequence: () => Promise<number>;
   /** Says which nodes must be upgraded before the cluster can have webhooks. */
@@ -49,7 +53,7 @@ export class WebhookAdmin {
   }
 
   async add({ name, ...settings }: RequestOf<'AdminAddWebhook'>): Promise<Changed> {
-    const { table, missingSupport, random, logger } = this.#parts;
+    const { table, missingSupport, recovery, random, logger } = this.#parts;
     await table.catchUp();
     const outdated = missingSupport();
     if (outdated !== undefined) throw invalidRequest(outdated);
@@ -66,6 +70,8 @@ export class WebhookAdmin {
     } as const;
     const record = withSettings(blank, { ...settings, ...generated }, this.#parts);
     await this.#createBacklog();
+    // First, because a failure after the commit would lose the generated secret.
+    await recovery.releaseFor('webhooks', record.id);
     await table.change(name, (before) => {
       if (before === undefined || before.id === record.id) return record;
       throw invalidRequest(`Webhook ${name} exists. Change it with \`predastore webhook set\`.`);
@@ -79,12 +85,13 @@ export class WebhookAdmin {
   }
 
   async set({ name, rotate_secret: rotates, ...settings }: RequestOf<'AdminSetWebhook'>): Promise<Changed> {
-    const { random, logger } = this.#parts;
+    const { recovery, random, logger } = this.#parts;
     if (rotates === true && settings.secret !== undefined)
       throw invalidRequest('The request both gives a secret and asks for a generated one. Choose one.');
     const generated = rotates === true && { secret: generateSecret(random) };
     const given = { ...settings, ...generated };
     const record = await this.#change(name, (before) => withSettings(before, given, this.#parts));
+    if (settings.url !== undefined) await recovery.releaseFor('webhooks', record.id);
     const { url, accounts } = record;
     logger.info('a webhook was changed', {
       webhook: name,
@@ -190,7 +197,8 @@ export class WebhookAdmin {
   }
 
   async #report(record: WebhookRecord, counts: readonly BacklogCount[]): Promise<Report> {
-    const { backlog, statuses } = this.#parts;
+    const { backlog, statuses, gate } = this.#parts;
+    const isHeld = gate.admit('webhooks', record.id) === undefined;
     const oldest = counts.length === 0 ? undefined : await backlog.first({ webhookId: record.id });
     const status = await statuses.read(record.id);
     const { failure, lastDeliveryMs, lastDropMs, lastDropReason } = status;
@@ -201,7 +209,7 @@ export class WebhookAdmin {
       backlog: sumOf(counts, ({ events }) => events),
       dropped: status.dropped,
       ...(oldest && { oldest_event: timeOf(oldest.storedMs) }),
-      ...(oldest && failure !== undefined && { failure }),
+      ...(isHeld ? { held: true } : oldest && failure !== undefined && { failure }),
       ...(lastDeliveryMs !== undefined && { last_delivery: timeOf(lastDeliveryMs) }),
       ...(lastDropMs !== undefined && { last_drop: timeOf(lastDropMs) }),
       ...(lastDropReason !== undefined && { last_drop_reason: lastDropReason }),

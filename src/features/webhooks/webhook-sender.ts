@@ -12,6 +12,7 @@
 //      own key.
 //   5. A dropped event is purged from the stream before a later event of its key is sent. Otherwise the
 //      next dispatcher could deliver it after that one.
+//   6. While the deletion gate holds the webhook, its events stay queued and no request starts.
 
 import type { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { LastMessage } from '../../net/bus/jetstream/stream-client.ts';
@@ -21,6 +22,7 @@ import { messageOf } from '../../base/core/errors.ts';
 import type { Timer } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { supervise } from '../../base/platform/task.ts';
+import type { DeletionGate } from '../../objects/deletion-gate.ts';
 import { AccountQueue, type Attempt } from './account-queue.ts';
 import type { BacklogStream, QueuedEvent } from './backlog-stream.ts';
 import { Endpoint, type Failure } from './endpoint.ts';
@@ -47,6 +49,7 @@ export interface SenderParts extends Pick<Runtime, 'clock' | 'logger' | 'random'
   readonly table: Pick<WebhookTable, 'get' | 'catchUp'>;
   readonly backlog: BacklogStream;
   readonly cipher: SecretCipher;
+  readonly gate: Pick<DeletionGate, 'admit'>;
   readonly metrics: WebhookMetrics;
   /** Called when the stream lacks a queued event, which means that the queues are out of date. */
   readonly onMissingEvent: () => void;
@@ -174,7 +177,12 @@ export class WebhookSender {
     this.#pause = undefined;
   }
 
+  #isHeld(): boolean {
+    return this.#parts.gate.admit('webhooks', this.#record.id) === undefined;
+  }
+
   #fillSlots(): void {
+    if (this.#isHeld()) return;
     const slots = this.#outages > 0 ? 1 : IN_FLIGHT_MAX;
     while (!this.#isStopped && this.#pause === undefined && this.#inFlight.size < slots) {
       if (!this.#startNext()) return;
@@ -207,6 +215,7 @@ export class WebhookSender {
     // The dispatcher stops the sender of a removed webhook, but a view that is being replaced lacks it too.
     else if (!this.#isCurrent() && !this.dispatch()) attempt.retry(RETRY_FIRST_MS);
     else if (attempt.isDropped()) attempt.finish();
+    else if (this.#isHeld()) attempt.retry(RETRY_FIRST_MS);
     else if (message?.sequence === attempt.event.sequence)
       await this.#send(attempt, message, { outages, signal });
     else this.#parts.onMissingEvent();

@@ -86,7 +86,8 @@ export class StatusReport {
   brief(term: LeaderTerm | undefined): NonNullable<ReplyOf<'AdminStatus'>['replication']> {
     if (term === undefined) return { state: 'elsewhere', oldest: '' };
     const { oldest, failed_versions, excluded } = fieldsOf(this.#published);
-    return { state: stateOf(term), oldest, failed_versions, excluded };
+    const held = term.heldBuckets > 0 && { held_buckets: term.heldBuckets };
+    return { state: stateOf(term), oldest, failed_versions, excluded, ...held };
   }
 
   /** `term` is undefined if this node is not the leader. */

@@ -70,6 +70,22 @@ const SECTIONS: Readonly<Record<string, readonly [string, string]>> = {
   rules: ['Buckets with lifecycle rules', 'A rule that was removed or changed may be back.'],
   snapshots: ['Snapshots that schedules would delete', 'Change the schedule, or lock them again.'],
   keys: ['KMS keys that are pending deletion', '"predastore kms restore" keeps a key.'],
+  replication: [
+    'Buckets whose replication waits, so that their new writes have no copy',
+    'A removed rule or site may be back. Remove it again. To replicate before you accept, run "predastore replication resume", or put the rules of one bucket again.',
+  ],
+  webhooks: [
+    'Webhooks whose events wait',
+    'Remove those that you had removed. To deliver before you accept, confirm the address with "predastore webhook set NAME --url URL".',
+  ],
+  disclosures: [
+    'Buckets that others can read or observe now',
+    'These settings do not wait. Remove at once those that you had removed.',
+  ],
+  'locking-schedules': [
+    'Schedules that lock new snapshots now',
+    'They do not wait, and nobody can end a lock. Remove at once those that you had removed.',
+  ],
 };
 
 export function reportLines(report: Report): readonly string[] {

@@ -33,6 +33,11 @@ export function reportLines(webhook: WebhookReport, label: AccountLabel = String
     ...settingLines(webhook, label),
     `  delivered ${delivered}`,
     `  backlog   ${backlogOf(webhook)}${backlog === 0 ? '' : sharesOf(webhook, 'backlog')}`,
+    ...(webhook.held === true
+      ? [
+          '  held      until you accept the recovery; "predastore recovery status" says how to release it earlier',
+        ]
+      : []),
     ...(failure === undefined ? [] : [`  failing   ${failure}`]),
     ...(dropped === 0 ? [] : [`  dropped   ${dropsOf(webhook)}${sharesOf(webhook, 'dropped')}`]),
   ];

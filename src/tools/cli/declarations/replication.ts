@@ -36,7 +36,7 @@ export const REPLICATION = {
     },
     retry: { summary: 'send failed versions again', options: SELECTION },
     pause: { summary: 'pause the whole cluster, also across restarts; new writes stay pending' },
-    resume: { summary: 'undo pause' },
+    resume: { summary: 'undo pause, and run the rules that a recovery has restored' },
     verify: {
       summary: 'check that the destinations have every replicated version, and resend missing ones',
       options: {

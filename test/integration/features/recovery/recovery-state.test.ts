@@ -6,6 +6,7 @@ import { jetstreamManager } from '@nats-io/jetstream';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { systemClock as clock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger as logger } from '../../../../src/base/platform/log.ts';
+import { GATED_STEPS, RELEASES_MAX } from '../../../../src/contracts/deletion-holds.ts';
 import { RecoveryState } from '../../../../src/features/recovery/recovery-state.ts';
 import { RECOVERY } from '../../../../src/metadata/recovery/provisional-recovery.ts';
 import { VERSION_SUBJECT } from '../../../../src/metadata/subjects.ts';
@@ -70,7 +71,7 @@ async function start(self, { peerReply = undefined } = {}) {
     ask: async () => peerReply,
   });
   states.push(state);
-  return { state, isHeld: (step = 'expiry') => gate.admit(step) === undefined };
+  return { state, isHeld: (step = 'expiry', id = undefined) => gate.admit(step, id) === undefined };
 }
 
 test.each([4, 5])('at version %i, only the acceptance ends a provisional recovery', async (version) => {
@@ -89,6 +90,23 @@ test.each([4, 5])('at version %i, only the acceptance ends a provisional recover
   await again.state.accept();
   expect([again.isHeld(), (await start(1)).isHeld()]).toEqual([false, false]);
 });
+
+test.each([4, 5])(
+  'at version %i, a release for one bucket allows nothing else, and has a limit',
+  async (version) => {
+    await setVersion(version);
+    await restore();
+    const { state, isHeld } = await start(1);
+    const ids = Array.from({ length: RELEASES_MAX }, (_, at) => `id${at}`);
+    for (const id of ids) await state.releaseFor('replication', id);
+    expect(ids.filter((id) => !isHeld('replication', id))).toHaveLength(RELEASES_MAX - GATED_STEPS.length);
+    expect(GATED_STEPS.filter((step) => !isHeld(step, 'id0'))).toEqual(['replication']);
+    for (const step of GATED_STEPS) await state.release(step);
+    expect(GATED_STEPS.filter((step) => isHeld(step, 'other'))).toEqual([]);
+    await restore();
+    expect((await start(1)).isHeld('replication', 'id0')).toBe(true);
+  },
+);
 
 test('before finalizing, a node holds if its shards are of the lost stream, or if a peer holds', async () => {
   await setVersion(4);
@@ -109,7 +127,7 @@ test('before finalizing, a node holds if its shards are of the lost stream, or i
 test('a held disk closes the gate of every node, also while its node is down', async () => {
   const [other, holder] = [await start(1), await start(2)];
   heldReasons.set(2, 'disk 2 is held');
-  expect(holder.isHeld()).toBe(true);
+  expect(GATED_STEPS.filter((step) => !holder.isHeld(step))).toEqual(['replication', 'webhooks']);
   await until(async () => other.isHeld(), 10_000);
   await holder.state.stop();
   heldReasons.delete(2);

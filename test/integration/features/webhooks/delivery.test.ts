@@ -26,6 +26,7 @@ import { StatusStore } from '../../../../src/features/webhooks/webhook-status.ts
 import { MetadataPlanes } from '../../../support/metadata-planes.ts';
 import { someBucket, someObject } from '../../../support/sample-records.ts';
 import { startNats } from '../../../support/nats-server.ts';
+import { openGate } from '../../../support/open-gate.ts';
 import { until } from '../../../support/until.ts';
 import { validateMessage } from '../../../support/validate-message.ts';
 import { isSignedWith, WebhookReceiver } from '../../../support/webhook-receiver.ts';
@@ -114,9 +115,20 @@ beforeAll(async () => {
   const table = plane.records(WEBHOOKS);
   const backlog = new BacklogStream({ connection, table });
   const cipher = new SecretCipher(random.bytes(32));
-  parts = { connection, table, backlog, cipher, statuses: new StatusStore(values), clock, random, logger };
+  parts = {
+    connection,
+    gate: openGate(),
+    table,
+    backlog,
+    cipher,
+    statuses: new StatusStore(values),
+    clock,
+    random,
+    logger,
+  };
   admin = new WebhookAdmin({
     ...parts,
+    recovery: { releaseFor: async () => undefined },
     missingSupport: () => outdatedNodes,
     publishedSequence: () => publishedSequence(values),
   });

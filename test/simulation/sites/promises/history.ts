@@ -44,13 +44,14 @@ const OTHERS = {
   restore: 2,
 };
 
-/** Resolves with the violations and the log. */
+/** Resolves with the violations and the log. With `acceptsAtOnce`, no recovery stays provisional. */
 export async function runHistory(seed, options) {
   const chance = new SeededChance(`history ${seed}`);
   const kind = chance.pick(KINDS);
   const world = new World(seed, kind, options);
   try {
-    await new History(world, chance).run(kind);
+    const reviews = options.acceptsAtOnce ? undefined : new SeededChance(`reviews ${seed}`);
+    await new History(world, chance, reviews).run(kind);
   } catch (error) {
     world.model.violate('error', error.stack);
   } finally {
@@ -71,9 +72,13 @@ class History {
   #paused = new Set();
   /** The sites whose refill of a restored site the operator has not yet seen to end. */
   #refilling = new Set();
+  /** Decides when the operator reviews a recovery. */
+  #reviews;
+  #provisional = new Set();
 
-  constructor(world, chance) {
+  constructor(world, chance, reviews) {
     this.#world = world;
+    this.#reviews = reviews;
     this.#chance = chance;
     this.#clients = new Clients(world, chance.fork('clients'));
     this.#hasLocks = world.sites[1].hasVersions && chance.chance(0.7);
@@ -91,6 +96,7 @@ class History {
       const event = chance.pick(events);
       await (event in this ? this[event]() : this.#clients[event](chance.pick(world.predastores)));
       if (chance.chance(0.5)) await world.pass(chance.integer(1, 3_000));
+      for (const site of this.#provisional) if (this.#reviews.chance(0.1)) this.#review(site);
     }
     await this.recover();
   }
@@ -215,6 +221,8 @@ class History {
     const before = world.model.versionsAt(site);
     await world.act(site, 'expiry', () => site.expire());
     world.log(`${site.name}: lifecycle ${difference(before, world.model.versionsAt(site))}`);
+    if (this.#provisional.has(site) && difference(before, world.model.versionsAt(site)) !== '')
+      world.model.violate('provisional', `${site.name} ran its lifecycle rule before the acceptance`);
     check?.();
   }
 
@@ -266,7 +274,8 @@ class History {
     this.#backups.delete(site);
     if (isWhole) await world.run(site.stopReplication());
     world.log(`${site.name}: ${isWhole ? 'is installed again' : 'loses its bucket'}`);
-    await this.#strike(site, () => (isWhole ? site.restore() : site.erase()));
+    await this.#strike(site, () => (isWhole ? site.reinstall() : site.erase()));
+    if (isWhole) for (const sites of [this.#provisional, world.unreviewed]) sites.delete(site);
     if (isWhole) world.startReplication(site);
     for (const step of [() => this.#createBucket(site), () => this.#configure(site)]) {
       if (chance.chance(0.5)) await world.pass(chance.integer(0, 20_000));
@@ -294,6 +303,8 @@ class History {
     world.log(`${site.name}: is restored from its backup`);
     await this.#strike(site, () => site.restore(backup.records));
     backup.expect();
+    for (const sites of [this.#provisional, world.unreviewed]) sites.add(site);
+    if (this.#reviews === undefined) this.#review(site);
     if (!backup.hasAcls) world.model.withoutAcls.add(site);
     world.startReplication(site);
     // As the guide says. Only a refill returns versions to the bucket that they came from.
@@ -306,10 +317,20 @@ class History {
     await world.observe();
   }
 
+  /** Accepts the recovery, or only lets the site replicate. */
+  #review(site) {
+    const isAccepted = this.#reviews?.chance(0.5) ?? true;
+    this.#world.log(`${site.name}: ${isAccepted ? 'recovery accept' : 'may replicate while provisional'}`);
+    this.#world.unreviewed.delete(site);
+    if (isAccepted) site.recovery.accept();
+    else site.recovery.release('replication');
+    if (isAccepted) this.#provisional.delete(site);
+  }
+
   #strike(site, disaster) {
     const { model } = this.#world;
     return this.#world.act(site, 'disaster', async () => {
-      disaster();
+      await disaster();
       model.forget(site);
       model.withoutAcls.delete(site);
     });
@@ -322,6 +343,7 @@ class History {
     for (const wire of world.wires.values()) wire.repair();
     for (const site of this.#paused) await this.#operate(site, { action: 'resume' });
     this.#paused.clear();
+    for (const site of world.unreviewed) this.#review(site);
     for (const site of world.sources) await this.#awaitCaughtUp(site);
     await world.observe();
   }

@@ -8,6 +8,7 @@
 //   failback       The same holds for changes that clients made to replicas.
 //   protection     No lock is weaker, no object more public and no tag older than clients have made it.
 //   disabled-acl   An ACL that is disabled at the source opens nothing at the destination.
+//   provisional    A restored site expires nothing and changes nothing at the other one until the operator allows it.
 //   progress       Once all faults have ended, nothing waits for ever.
 
 const PROPERTIES = ['tags', 'acl', 'hold', 'retention'];
@@ -273,13 +274,10 @@ export class Model {
     return PROPERTIES.flatMap((name) => {
       const isHidden = name === 'acl' && this.onceWithoutAcls.has(from);
       const index = isHidden ? oldest.acl : this.#indexOf(version, name, seen[name], oldest[name]);
-      // The ACL has not reached `from` yet, or the protection check has reported it.
-      if (index < 0) return [];
+      if (hasNoChange(version.changes[name][index], from, index > oldest.acl)) return [];
       // A disabled ACL shows as private, and is sent as private.
       if (there[name] === 'private' && this.onceWithoutAcls.size > 0) return [];
       const { value, site } = version.changes[name][index];
-      // `from` has lost its own change together with the version, which is private now only until its ACL follows.
-      if (value === 'private' && site === from && index > oldest.acl) return [];
       const isThere = this.#indexOf(version, name, there[name], index) >= 0;
       // Nothing shortens a COMPLIANCE retention, and no verification weakens a lock that a restore brought back.
       const mayStay = there[name].startsWith('COMPLIANCE') || restored?.[name] === there[name];
@@ -287,6 +285,14 @@ export class Model {
       return [{ name, index, site, lack: !isThere && `${to.name} has ${name} ${there[name]}, not ${value}` }];
     });
   }
+}
+
+/** Whether what `from` shows is the result of no change, although `change` may have the same value. */
+function hasNoChange(change, from, isLaterThanKnown) {
+  // The ACL has not reached `from` yet, or the protection check has reported it.
+  if (change === undefined) return true;
+  // `from` has lost its own change together with the version, which is private now only until its ACL follows.
+  return change.value === 'private' && change.site === from && isLaterThanKnown;
 }
 
 function isStrongerLock(name, shown, wanted) {

@@ -11,12 +11,12 @@ import { declaredHandler } from '../../../../src/s3/gateway/declared-operation.t
 import { aclWriter } from '../../../../src/s3/gateway/operations/acl.ts';
 import { parseXml } from '../../../../src/s3/gateway/xml-parser.ts';
 import { ObjectBench } from '../../../support/object-bench.ts';
-import { timeOf } from '../../../support/open-gate.ts';
 import { memoryValues } from '../../../support/replication-bench.ts';
 import { unlimitedScheduler } from '../../../support/scheduler.ts';
 import { ServiceBench } from '../../../support/service-bench.ts';
 import { operationOf } from '../site.ts';
 import { BUCKET as Bucket } from './guide-rule.ts';
+import { RecoveryNotes } from './recovery-notes.ts';
 import { startReplicationNode } from './replication-node.ts';
 import { errorReply } from './wire.ts';
 
@@ -30,6 +30,7 @@ export class PredastoreSite {
   hasVersions = true;
   /** The replication feature. Undefined while it is stopped, and at a site that is only a destination. */
   replication;
+  recovery;
   #clock;
   #random;
   #bench;
@@ -38,8 +39,6 @@ export class PredastoreSite {
   /** The KV bucket and the position in the lease, which backups omit. */
   #values;
   #position;
-  /** The epoch names the metadata stream, which a restore replaces. */
-  #sessions = { metadataEpoch: '' };
   /** What clients were told about a stored record. Asking again after each step would take most of the time. */
   #answers = new WeakMap();
   #listing;
@@ -49,6 +48,7 @@ export class PredastoreSite {
     this.name = name;
     this.#clock = clock;
     this.#random = random;
+    this.recovery = new RecoveryNotes(clock, random);
     this.#bench = new ObjectBench(clock);
     this.#bench.context.random = random;
     const { objects, multipart, metadata } = this.#bench;
@@ -58,10 +58,10 @@ export class PredastoreSite {
       objects,
       multipart,
       buckets: this.#buckets,
-      sessions: this.#sessions,
+      sessions: this.recovery,
       nowMs: () => clock.nowMs(),
     });
-    this.restore();
+    this.reinstall();
   }
 
   get #bucket() {
@@ -92,7 +92,7 @@ export class PredastoreSite {
       hold: async (position) => Boolean((this.#position = position)),
     };
     const parts = { bench: this.#bench, values: this.#values, clock: this.#clock, random: this.#random };
-    this.replication = startReplicationNode({ ...parts, lease, to });
+    this.replication = startReplicationNode({ ...parts, lease, to, deletionGate: this.recovery.gate });
   }
 
   async stopReplication() {
@@ -104,15 +104,21 @@ export class PredastoreSite {
     return TABLES.map((table) => [...this.#bench.metadata[table]]);
   }
 
-  /** Without a backup, the site is installed again. Replication must be stopped. */
-  restore(backup = []) {
-    const { metadata } = this.#bench;
+  /** Replication must be stopped. */
+  reinstall() {
     this.erase();
-    for (const [index, entries] of backup.entries())
-      for (const [name, entry] of entries) metadata[TABLES[index]].set(name, entry);
-    this.#sessions.metadataEpoch = backup.length === 0 ? '' : this.#random.bytes(8).toString('hex');
+    this.recovery.clear();
     this.#values = memoryValues();
     this.#position = { sequence: 0 };
+  }
+
+  /** The recovery is provisional afterwards. Replication must be stopped. */
+  restore(backup) {
+    const { metadata } = this.#bench;
+    this.reinstall();
+    for (const [index, entries] of backup.entries())
+      for (const [name, entry] of entries) metadata[TABLES[index]].set(name, entry);
+    return this.recovery.mark(metadata.revision);
   }
 
   /** Removes the bucket with all its versions. */
@@ -131,7 +137,7 @@ export class PredastoreSite {
       targets: () => [],
       calendar: { dayMs: DAY_MS, roundsToMidnight: false },
       scheduler: unlimitedScheduler(this.#clock),
-      admit: () => timeOf(this.#clock),
+      admit: () => this.recovery.gate.admit('expiry'),
       stopping: new AbortController().signal,
       requestId: () => `lifecycle-${this.#random.bytes(8).toString('hex')}`,
       examined: () => {},

@@ -12,6 +12,7 @@ import { replaceHttp } from './wire.ts';
 const count = Number(process.env['SITE_HISTORIES'] ?? 40);
 const first = Number(process.env['SITE_FIRST_SEED'] ?? 0);
 const only = process.env['FAULTS_SEED'];
+/** In these, the operator accepts each recovery at once. */
 const RARE_SEEDS = [
   10377, // A discard after a restore meets an object from before versioning.
   20206, // A shortened retention ends before it reaches another store.
@@ -42,6 +43,7 @@ test(
     for (const seed of seeds) {
       const { violations, lines, timesCaughtUp } = await runHistory(seed, {
         tracesRequests: only !== undefined,
+        acceptsAtOnce: RARE_SEEDS.includes(Number(seed)),
       });
       checks += timesCaughtUp;
       if (violations.length > 0) firstLog ??= [`The history of seed ${seed}:`, ...lines];

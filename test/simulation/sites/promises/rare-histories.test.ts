@@ -43,7 +43,7 @@ async function twoSites(kind, prepare) {
       await world.clock.advance(20_000);
     },
     reinstall: async (site) => {
-      site.restore();
+      site.reinstall();
       await ask(site, 'CreateBucket', WITH_LOCK);
     },
     settle: async (site) => {
@@ -102,7 +102,7 @@ test('an origin that was empty and then restored is asked for its own versions',
   await world.run(edge.stopReplication());
   edge.erase();
   await settle(centre);
-  edge.restore(backup);
+  await edge.restore(backup);
   await settle(centre);
   expect([await settle(centre), await seenAt(edge)]).toEqual([false, []]);
   await world.stop();

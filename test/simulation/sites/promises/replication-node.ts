@@ -26,7 +26,7 @@ const WITHOUT_RECORDS = {
 };
 
 /** `values` and `lease` outlive the node. `to` is the name and endpoint of the other site. */
-export function startReplicationNode({ bench, values, lease, to, clock, random }) {
+export function startReplicationNode({ bench, values, lease, to, deletionGate, clock, random }) {
   const { objects, metadata } = bench;
   const sites = sitesOf(to, clock);
   const reader = new VersionReader(metadata.versions);
@@ -41,6 +41,7 @@ export function startReplicationNode({ bench, values, lease, to, clock, random }
     report,
     lease,
     values,
+    deletionGate,
     openFeed: async (listener, signal) => openFeed(metadata, clock, listener, signal),
     newSiteReplicator: (access, signal) => {
       const transfers = {

@@ -35,6 +35,8 @@ export class Wire {
   isHeld = false;
   /** Receives a line for each reply. */
   trace = (_line) => {};
+  /** Sees each request when it is sent. */
+  onRequest = (_request) => {};
   #clock;
   #store;
   #requests = 0;
@@ -54,6 +56,7 @@ export class Wire {
   }
 
   async send({ body, ...request }) {
+    this.onRequest(request);
     const sent = body && (await collect(body.bytes, BODY_BYTES_MAX)).toString();
     const {
       status,

@@ -19,6 +19,8 @@ export class World {
   wires = new Map();
   /** How often a status said that nothing waits. */
   timesCaughtUp = 0;
+  /** The restored sites whose replication the operator has not allowed yet. */
+  unreviewed = new Set();
 
   /** `kind`: `one-way`, `two-way`, `other-versioned` or `other-unversioned`. */
   constructor(seed, kind, { tracesRequests }) {
@@ -38,12 +40,21 @@ export class World {
     for (const site of this.sites) {
       const wire = new Wire(clock, chance.fork('wire'), site);
       if (tracesRequests) wire.trace = (line) => this.log(`    at ${site.name}: ${line}`);
+      wire.onRequest = (request) => this.#checkSender(this.otherThan(site), request);
       this.wires.set(site, wire);
     }
   }
 
   otherThan(site) {
     return this.sites.find((other) => other !== site);
+  }
+
+  #checkSender(site, { method, key }) {
+    if (this.unreviewed.has(site) && method !== 'GET' && method !== 'HEAD')
+      this.model.violate(
+        'provisional',
+        `${site.name} sent ${method} ${key} before the review of its recovery`,
+      );
   }
 
   log(line) {

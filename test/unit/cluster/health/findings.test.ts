@@ -114,10 +114,12 @@ const CASES = Object.entries({
     ['replication-failed', site({ failed_versions: 1 })],
     ['replication-paused', site({ state: 'paused' })],
     ['replication-paused', { first: { replication: undefined }, ofEarlierRelease: { state: 'paused' } }],
+    ['replication-held', site({ held_buckets: 1 })],
     ['replication-behind', site({ oldest: inDays(-1) })],
     ['replication-excluded', site({ excluded: { 'sse-c': 1 } })],
     ['replication-excluded', site({ excluded: { 'replica-change': 1 } })],
     ['expiry-awaits-replication', { work: { lifecycle: { unreplicated: 2 } } }],
+    ['webhook-held', { all: { webhooks: 1 }, webhooks: [{ name: 'w', held: true, backlog: 0, dropped: 0 }] }],
     ['webhook-behind', webhook(-1)],
   ],
   unknown: [

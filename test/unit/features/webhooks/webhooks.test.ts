@@ -18,6 +18,7 @@ import { WebhookSender } from '../../../../src/features/webhooks/webhook-sender.
 import { withSettings } from '../../../../src/features/webhooks/webhook-settings.ts';
 import { droppedByAccount, StatusStore, withDrop } from '../../../../src/features/webhooks/webhook-status.ts';
 import { WEBHOOKS } from '../../../../src/features/webhooks/webhook-records.ts';
+import { openGate } from '../../../support/open-gate.ts';
 
 const SECRET = 'whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw';
 const cipher = new SecretCipher(deriveSecret(Buffer.alloc(32, 7), 'webhook secrets v1'));
@@ -119,6 +120,7 @@ test.each([
   const table = { get: () => stored, catchUp: () => new Promise(() => undefined) };
   const parts = {
     table,
+    gate: openGate(),
     cipher,
     clock,
     random,
