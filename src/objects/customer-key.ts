@@ -160,8 +160,11 @@ export function unlock(
 export interface KmsSecrets {
   /** Throws an S3Error for a key that is disabled or gone, or whose guard does not answer in time. */
   secretOf(use: KmsUse): CustomerKey | Promise<CustomerKey>;
-  /** Further secrets of that number. After a recovery, a new secret may have taken the place of one. */
-  displacedSecretsOf?(use: KmsUse): Promise<readonly CustomerKey[]>;
+  /** Another secret of that number. After a recovery, a new secret may have taken the place of one. */
+  displacedSecretOf?(
+    use: KmsUse,
+    matches: (secret: CustomerKey) => boolean,
+  ): Promise<CustomerKey | undefined>;
 }
 
 /** The keys and permissions that a request supplies to decrypt an object. */
@@ -183,8 +186,8 @@ export function unlockObject(
   return shown.permitKms(kms).then(async () => {
     const cipher = unlockOnce(kept, await secrets.secretOf(kms));
     if (!isKeyRefusal(cipher)) return cipher;
-    const others = (await secrets.displacedSecretsOf?.(kms)) ?? [];
-    return others.map((secret) => unlock(kept, secret)).find((one) => !isKeyRefusal(one)) ?? cipher;
+    const other = await secrets.displacedSecretOf?.(kms, (secret) => !isKeyRefusal(unlock(kept, secret)));
+    return other === undefined ? cipher : unlock(kept, other);
   });
 }
 

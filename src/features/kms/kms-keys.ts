@@ -101,16 +101,18 @@ export class KmsKeys implements KmsSecrets, KeyService, SecretSource {
   secretOf({ key: arn, generation }: KmsUse): CustomerKey | Promise<CustomerKey> {
     const record = this.#parts.keys.get(keyIdOf(arn));
     if (lacksGeneration(record, generation)) return this.#restoredSecret(arn, generation);
-    return this.#secret(this.#usable(record, arn), generation);
+    const key = this.#usable(record, arn);
+    if (key.guard !== undefined) return this.#secret(key, generation);
+    // A backup may have brought back a wrapping under an earlier cluster key.
+    return this.#unwrap(key, generation) ?? this.#restoredSecret(arn, generation);
   }
 
   async #restoredSecret(arn: string, generation: number): Promise<CustomerKey> {
     const { silent, copies } = await this.restoreKey(arn);
     const record = this.#parts.keys.get(keyIdOf(arn));
-    if (record !== undefined) {
-      const holder = [this.#usable(record, arn), ...copies].find((key) => !lacksGeneration(key, generation));
-      if (holder !== undefined) return this.#secret(holder, generation);
-    }
+    const holders = record === undefined ? [] : [this.#usable(record, arn), ...copies];
+    const secret = await this.#firstSecret(holders, generation, () => true);
+    if (secret !== undefined) return secret;
     const remedy =
       silent.length > 0 ? 'A node that does not answer may have a copy.' : 'The object cannot be decrypted.';
     throw new S3Error(
@@ -119,9 +121,30 @@ export class KmsKeys implements KmsSecrets, KeyService, SecretSource {
     );
   }
 
-  async displacedSecretsOf({ key: arn, generation }: KmsUse): Promise<readonly CustomerKey[]> {
-    const holders = (await this.restoreKey(arn)).copies.filter((key) => !lacksGeneration(key, generation));
-    return Promise.all(holders.map(async (key) => this.#secret(key, generation)));
+  async displacedSecretOf(
+    { key: arn, generation }: KmsUse,
+    matches: (secret: CustomerKey) => boolean,
+  ): Promise<CustomerKey | undefined> {
+    return this.#firstSecret((await this.restoreKey(arn)).copies, generation, matches);
+  }
+
+  /** The copies keep every earlier wrapping, so one that does not open is an error only if no other matches. */
+  async #firstSecret(
+    holders: readonly KmsKeyRecord[],
+    generation: number,
+    matches: (secret: CustomerKey) => boolean,
+  ): Promise<CustomerKey | undefined> {
+    const failures: unknown[] = [];
+    for (const holder of holders.filter((key) => !lacksGeneration(key, generation))) {
+      try {
+        const secret = await this.#secret(holder, generation);
+        if (matches(secret)) return secret;
+      } catch (error) {
+        failures.push(error);
+      }
+    }
+    if (failures.length > 0) throw failures[0];
+    return undefined;
   }
 
   restoreKey(arn: string): Promise<Restoration> {

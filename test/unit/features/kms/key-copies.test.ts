@@ -100,10 +100,17 @@ function restartWith(ciphers) {
   return nodes[1].kms;
 }
 
+/** False if the node says that it needs an earlier cluster key. */
+const readsOn = (node, object) =>
+  unlockObject(nodes[node].kms, object, { permitKms: async () => {} }).then(
+    (cipher) => cipher instanceof ObjectCipher || cipher,
+    (error) => !error.message.includes('--previous-encryption-key-file') && error,
+  );
+
 test('after a change of the cluster key, a secret needs the old one only until a rotation with both', async () => {
   const first = await encrypt();
   const cipher = new SecretCipher(systemRandom.bytes(32));
-  expect(() => restartWith({ cipher }).secretOf(first.kms)).toThrow('--previous-encryption-key-file');
+  await expect(restartWith({ cipher }).secretOf(first.kms)).rejects.toThrow('--previous-encryption-key-file');
   expect(nodes[1].kms.lacksSecretOf(first, [])).toBe(false);
   await expect(rotate(first.id)).rejects.toThrow('cannot decrypt 1 of its earlier ones');
   const second = await encrypt();
@@ -113,13 +120,35 @@ test('after a change of the cluster key, a secret needs the old one only until a
   const third = await encrypt();
   metadata.rows.clear();
   restartWith({ cipher });
-  for (const { kms, secret } of [first, second, third]) {
+  for (const { kms, customerKey, secret } of [first, second, third]) {
     expect(await nodes[1].kms.secretOf(kms)).toEqual(secret);
-    expect(() => nodes[2].kms.secretOf(kms)).toThrow('cannot be read');
+    expect(await readsOn(2, { kms, customerKey })).toBe(secret === first.secret);
   }
   expect(await nodes[1].copies.erase(markDeleted(third))).toEqual([]);
   expect(await secretsOn(1, first.id)).toEqual([]);
 });
+
+test.each([0, 1, 2])(
+  'after two changes of the cluster key, a backup from before %i reads everything',
+  async (back) => {
+    const objects = [await encrypt()];
+    let { cipher } = metadata;
+    for (let change = 0; change < 2; change += 1) {
+      const previousCipher = cipher;
+      cipher = new SecretCipher(systemRandom.bytes(32));
+      restartWith({ cipher, previousCipher });
+      await rotate(objects[0].id);
+      objects.push(await encrypt());
+    }
+    const { id, record } = objects[2 - back];
+    metadata.rows.set(id, record);
+    restartWith({ cipher });
+    for (const object of objects) expect(await readsOn(1, object)).toBe(true);
+    // The new secret takes the number of one that only the copies have.
+    await rotate(id).catch(({ message }) => expect(message).toContain('cannot decrypt'));
+    for (const object of [...objects, await encrypt()]) expect(await readsOn(1, object)).toBe(true);
+  },
+);
 
 test('a previous key that is still the cluster key changes no wrapping', async () => {
   const { id, record } = await encrypt();
