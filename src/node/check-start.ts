@@ -42,7 +42,7 @@ export async function checkKeys(
   const keys = await loadNodeKeys(settings, directory);
   try {
     const present = stores ?? pathsWithoutProblem(await storedDisks(directory));
-    await requireKeyOfDisks(directory, keys, present);
+    await requireKeyOfDisks(directory, keys, settings.encryptionKeyFile, present);
     if (inUse === undefined) await requireClusterKeyOfDisks(present, keys);
     if (inUse?.equals(fingerprintOf(keys.clusterKey)) === false)
       throw new PredastoreError('invalid-key-file', `${keys.clusterKeyFile} is not the cluster key in use`);

@@ -198,7 +198,7 @@ class NodeBuilder {
     await persistKeyChoice(this.#settings, this.#directory);
     await this.#startCertificate(keys.clusterKey);
     await this.#openPorts();
-    await requireKeyOfDisks(this.#directory, keys);
+    await requireKeyOfDisks(this.#directory, keys, this.#settings.encryptionKeyFile);
     const load = await this.#parts.run('admission control', () =>
       startAdmission(this.#settings.config, this.#runtime),
     );

@@ -20,7 +20,7 @@ import {
 } from '../../storage/disks/disk-records.ts';
 import { readDescription, type DiskDescription } from '../disks/history/disk-description.ts';
 import { disksAddedSince, mountedDisksOf } from '../disks/history/earlier-data.ts';
-import type { StoredDisk } from '../../storage/disks/stored-disks.ts';
+import { keptKeyOf, type StoredDisk } from '../../storage/disks/stored-disks.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { openLmdbTables } from '../../storage/segments/index/lmdb-tables.ts';
 import { rebuildIndex } from '../../storage/segments/index/rebuild-index.ts';
@@ -163,9 +163,13 @@ async function inspectDisk(
   const listed = own?.disks.find((entry) => entry.store === store);
   const id = listed?.id ?? (await labelledId(review, path));
   await requireMatchingMasterKey({ ...review.keys, files: systemFiles, directory: path }).catch(
-    (error: unknown) => {
+    async (error: unknown) => {
       if (errorCodeOf(error) !== 'invalid-key-file') throw error;
-      const remedy = 'Use the key that it was written with, or add that with --previous-encryption-key-file';
+      const holder = await keptKeyOf(path, review.settings.encryptionKeyFile);
+      const remedy =
+        holder === undefined
+          ? 'Use the key that it was written with, or add that with --previous-encryption-key-file'
+          : `${holder} opens it. Run \`s3d rotate-key\` if the data directory lists the disk, or else add that file with --previous-encryption-key-file`;
       throw refusal(`${review.settings.encryptionKeyFile} does not open the disk at ${path}`, remedy);
     },
   );

@@ -3,9 +3,10 @@
 
 import { PredastoreError, errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../data-directory/data-directory.ts';
+import { keyFilesBeside } from '../data-directory/kept-keys.ts';
 import { systemClock, within } from '../../base/platform/clock.ts';
 import { systemFiles } from '../../base/platform/files.ts';
-import { requireMatchingMasterKey } from '../segments/master-key-rotation.ts';
+import { isWrappedWith, requireMatchingMasterKey } from '../segments/master-key-rotation.ts';
 import { holdsSegments } from '../segments/store-directory.ts';
 import { storeIdAt } from './disk-probe.ts';
 import { newEntry, pathOf, readDiskList, type DiskEntry } from './disk-records.ts';
@@ -82,6 +83,7 @@ export async function wasDeleted(directory: DataDirectory, path: string): Promis
 export async function requireKeyOfDisks(
   directory: DataDirectory,
   keys: { readonly masterKey: Uint8Array; readonly previousMasterKey: Uint8Array | undefined },
+  encryptionKeyFile: string,
   stores?: readonly string[],
 ): Promise<void> {
   const present = stores ?? pathsWithoutProblem(await storedDisks(directory));
@@ -90,9 +92,27 @@ export async function requireKeyOfDisks(
       await requireMatchingMasterKey({ ...keys, files: systemFiles, directory: path });
       return;
     } catch (error) {
+      if (errorCodeOf(error) !== 'invalid-key-file') throw error;
       // A disk that was absent during a key rotation fails alone.
-      if (errorCodeOf(error) !== 'invalid-key-file' || at === present.length - 1) throw error;
+      if (at < present.length - 1) continue;
+      const holder = await keptKeyOf(path, encryptionKeyFile);
+      if (holder === undefined) throw error;
+      throw new PredastoreError(
+        'invalid-key-file',
+        `the data directory was made with a different master key. ${holder} holds that key. Run \`s3d rotate-key\`, which converts the disks to ${encryptionKeyFile}, and start the node again.`,
+      );
     }
+  }
+}
+
+/** The file beside the encryption key file whose key opens the store, for example one from an old archive. */
+export async function keptKeyOf(store: string, encryptionKeyFile: string): Promise<string | undefined> {
+  const files = await keyFilesBeside(encryptionKeyFile);
+  try {
+    for (const { path, key } of files) if (await isWrappedWith(systemFiles, store, key)) return path;
+    return undefined;
+  } finally {
+    for (const { key } of files) key.fill(0);
   }
 }
 

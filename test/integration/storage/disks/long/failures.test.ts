@@ -441,9 +441,17 @@ test('a disk that missed a key rotation fails alone, until the previous key is g
   node.plan.keys = { masterKey: NEW_KEY };
   await node.restart(() => node.mount(1));
   expect(node.states).toEqual(['failed', 'active']);
-  await requireKeyOfDisks(node.directory, { masterKey: NEW_KEY, previousMasterKey: undefined });
+  const keyFile = join(node.directory.path, 'encryption.key');
+  await requireKeyOfDisks(node.directory, { masterKey: NEW_KEY, previousMasterKey: undefined }, keyFile);
   const wrong = { masterKey: Buffer.alloc(32, 1), previousMasterKey: undefined };
-  await expect(requireKeyOfDisks(node.directory, wrong)).rejects.toMatchObject({ code: 'invalid-key-file' });
+  await expect(requireKeyOfDisks(node.directory, wrong, keyFile)).rejects.toMatchObject({
+    code: 'invalid-key-file',
+  });
+  const kept = join(node.directory.path, 'kept.key');
+  await writeFile(kept, NEW_KEY, { mode: 0o600 });
+  await expect(requireKeyOfDisks(node.directory, wrong, keyFile)).rejects.toThrow(
+    `${kept} holds that key. Run \`s3d rotate-key\``,
+  );
   node.plan.keys = { masterKey: NEW_KEY, previousMasterKey: MASTER_KEY };
   await node.restart();
   await expectReadable(KEYS);
