@@ -463,6 +463,13 @@ export interface UploadRecord extends ObjectProperties {
   readonly initiatorId?: string;
   readonly checksum?: { readonly algorithm: DigestAlgorithm; readonly type: 'COMPOSITE' | 'FULL_OBJECT' };
   readonly request: string;
+  /** Present if another site sends a replica: the date of its original. Written from cluster version 6 on. */
+  readonly replicaModified?: string;
+  /**
+   * Present if a recovery has found the upload idle (objects/recovery/upload-outcomes.ts): the date of its
+   * last part at that time. Written from cluster version 6 on.
+   */
+  readonly idleAfter?: string | undefined;
 }
 
 /** One uploaded part. */
@@ -483,4 +490,6 @@ export interface PartRecord {
    * (objects/commit/rewrite-source.ts). Written from cluster version 6 on.
    */
   readonly rewrites?: string;
+  /** When the body had arrived, if that was long after `modified`. Written from cluster version 6 on. */
+  readonly arrived?: string;
 }

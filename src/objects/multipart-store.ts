@@ -31,6 +31,8 @@ export interface CreateUploadRequest
   readonly account: string;
   readonly initiator?: string;
   readonly initiatorId?: string | undefined;
+  /** Of a replica: the date of its original. */
+  readonly replicaModified?: string | undefined;
   readonly checksum?: UploadRecord['checksum'];
   /** Encrypts the parts. Every part request must supply the same key. */
   readonly customerKey?: CustomerKey;

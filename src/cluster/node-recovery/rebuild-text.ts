@@ -75,7 +75,7 @@ function describeShards(report: Omit<ShardMetadataReport, 'refusedCopies'>): rea
       [report.guessed, 'objects were made of uploads that may never have been completed: check their sizes'],
       [
         report.leftOpen,
-        'uploads stay open because their key has an object or another upload: complete or abort each',
+        'uploads stay open because their key has an object or another upload, or they may be replicas: complete or abort each',
       ],
       [
         report.contested,

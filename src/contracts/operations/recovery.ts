@@ -50,6 +50,9 @@ export const adminRecovery = operation('AdminRecovery', {
     provisional: flag('A recovery awaits acceptance.'),
     since: text(64, 'When it took place.').optional(),
     up_to: counter('Records up to this revision come from it.').optional(),
+    reported_by: counter(
+      'The node that has its report. Before cluster version 6, only that node knows which uploads are idle.',
+    ).optional(),
     released: list(
       RELEASES_MAX,
       text(64),
@@ -76,6 +79,15 @@ export const adminRecovery = operation('AdminRecovery', {
         size: counter('The bytes of all parts.'),
         locked: flag('The object would have a retention or a legal hold.'),
         obstacle: text(1024, 'Why `complete` needs `force`.').optional(),
+        last_part: text(64, 'The date of its newest part. Releases up to 0.8.0 omit it.').optional(),
+        left_open: oneOf(
+          ['idle', 'replica'],
+          'Why it is not taken for a lost object. Such an upload does not block `accept`.',
+        ).optional(),
+        abort_date: text(
+          64,
+          'From when a lifecycle rule may abort it, once the recovery is accepted.',
+        ).optional(),
       }),
       'For `uploads`: those that were open at the recovery and have parts. Empty after the last one.',
     ).optional(),

@@ -128,7 +128,7 @@ export class KmsKeys implements KmsSecrets, KeyService, SecretSource {
     return this.#firstSecret((await this.restoreKey(arn)).copies, generation, matches);
   }
 
-  /** The copies keep every earlier wrapping, so one that does not open is an error only if no other matches. */
+  /** The copies keep every earlier wrapping, so one that does not open counts only if none matches. */
   async #firstSecret(
     holders: readonly KmsKeyRecord[],
     generation: number,

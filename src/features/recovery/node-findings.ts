@@ -23,7 +23,7 @@ const reportFields = fields(
   {},
   {
     ...{ lost: named, incomplete: named, guessed: named, contested: named, reassembled: named },
-    withoutSettings: named,
+    ...{ withoutSettings: named, idle: named },
     copied: fields({}, { takenMs: count, undecided: named, early: named, keptKeys: named, leftOut: named }),
     originals: fields({ snapshots: named, versions: named }, {}),
     later: fields({}, { overwritten: named, leftOut: named }),
@@ -50,8 +50,12 @@ export async function nodeFindings(parts: Parts): Promise<readonly Finding[]> {
   ];
 }
 
-async function reportedFindings({ directory }: Parts): Promise<readonly Finding[]> {
-  const report = parsed(reportFields, await ifExists(readFile(join(directory.path, REPORT_FILE))));
+export async function readReport({ directory }: Pick<Parts, 'directory'>) {
+  return parsed(reportFields, await ifExists(readFile(join(directory.path, REPORT_FILE))));
+}
+
+async function reportedFindings(parts: Parts): Promise<readonly Finding[]> {
+  const report = await readReport(parts);
   const { lost, incomplete, guessed, contested, reassembled, copied = {}, later = {} } = report ?? {};
   const backups = copied.takenMs === undefined ? [] : [new Date(copied.takenMs).toISOString()];
   return [

@@ -1,35 +1,50 @@
 // Lists, completes and aborts the multipart uploads that were open when the metadata was recovered. Shards do
-// not show whether an upload was completed, so each of them may have been an object.
+// not show whether an upload was completed, so one that is neither idle nor a replica may have been an object
+// (objects/recovery/upload-outcomes.ts). The others are left open: they are listed, but need no decision.
 //
 // Invariants:
 //   1. A completed upload gets its own locks, or else the default retention of its bucket.
-//   2. It is dated by its last part. In a bucket with versions, it therefore hides no later one.
+//   2. It is dated by its last part, or by the original of a replica. In a bucket with versions, it
+//      therefore hides no later one.
 //   3. It replaces or hides an older object only if the operator forces that, and never a newer one.
+//   4. An upload that is left open becomes an object only if the operator forces that.
 
-import { createHash } from 'node:crypto';
-import { composeVersionId } from '../../base/core/ids.ts';
 import { MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
+import { getOrCreate } from '../../base/core/maps.ts';
+import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import { serviceCaller } from '../../contracts/event-caller.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import type { ProvisionalRecovery } from '../../metadata/recovery/provisional-recovery.ts';
+import { calendarOf, rulesOf, uploadExpiry } from '../../objects/expiry.ts';
 import { defaultRetention } from '../../objects/object-lock.ts';
 import type { Replica } from '../../objects/object-store.ts';
+import {
+  guessedVersionId,
+  idleName,
+  isReplica,
+  lastPartTime,
+} from '../../objects/recovery/upload-outcomes.ts';
 import type { FeatureContext } from '../feature.ts';
 
 type UploadName = NonNullable<RequestOf<'AdminRecovery'>['upload']>;
 type Listed = NonNullable<ReplyOf<'AdminRecovery'>['uploads']>[number];
-type Stores = Pick<FeatureContext, 'metadata' | 'multipart' | 'time'>;
+type Stores = Pick<FeatureContext, 'config' | 'metadata' | 'multipart' | 'objects' | 'time'>;
 
 interface Reopened {
   readonly bucket: BucketRecord;
   readonly upload: UploadRecord;
   readonly parts: readonly PartRecord[];
+  readonly leftOpen: keyof typeof LEFT_OPEN | undefined;
 }
 
 const PAGE_ROWS = 500;
 const NOT_REOPENED = 'it has ended, or the recovery did not reopen it';
 const NEWER_OBJECT = 'it would replace a newer object';
+const LEFT_OPEN = {
+  idle: 'nothing shows that its client completed it',
+  replica: 'it is a replica, which its site sends again',
+} as const;
 const REFUSALS: Readonly<Record<string, string>> = {
   'too-small': 'a part before the last one is smaller than 5 MiB',
   'precondition-failed': 'a client has just written its key',
@@ -39,8 +54,13 @@ const REFUSALS: Readonly<Record<string, string>> = {
 export class ReopenedUploads {
   readonly #stores: Stores;
   readonly #recovery: ProvisionalRecovery;
+  readonly #reportedIdle: ReadonlySet<string>;
+  /** By bucket id. */
+  readonly #hasReplicas = new Map<string, Promise<boolean>>();
 
-  constructor(stores: Stores, recovery: ProvisionalRecovery) {
+  /** `reportedIdle` has the names from this node's report, which is all there is before cluster version 6. */
+  constructor(stores: Stores, recovery: ProvisionalRecovery, reportedIdle: readonly string[]) {
+    this.#reportedIdle = new Set(reportedIdle);
     this.#stores = stores;
     this.#recovery = recovery;
   }
@@ -54,6 +74,14 @@ export class ReopenedUploads {
         if (listed.push(await this.#describe(reopened)) === limit) return listed;
     }
     return listed;
+  }
+
+  /** Whether an upload may have been an object. */
+  async needsDecision(): Promise<boolean> {
+    for (const { record: bucket } of await this.#stores.metadata.buckets.list())
+      for await (const { leftOpen } of this.#inBucket(bucket, undefined))
+        if (leftOpen === undefined) return true;
+    return false;
   }
 
   /** Resolves with the reason if it has changed nothing. So does `abort`. */
@@ -105,53 +133,95 @@ export class ReopenedUploads {
     return upload && this.#ifReopened(bucket, upload);
   }
 
-  /** The record of an upload is written once, so its revision shows where it comes from. */
+  /** Only a recovery writes the record of an upload again, so its revision shows where it comes from. */
   async #ifReopened(
     bucket: BucketRecord,
     { record: upload, revision }: { readonly record: UploadRecord; readonly revision: number },
   ): Promise<Reopened | undefined> {
     if (revision > this.#recovery.upTo) return undefined;
     const address = { bucketId: bucket.id, key: upload.key, uploadId: upload.id };
-    const { parts } = await this.#stores.metadata.uploads.parts(address, 0, MULTIPART_PARTS_MAX);
-    return parts.length === 0 ? undefined : { bucket, upload, parts: parts.map(({ record }) => record) };
+    const { uploads, accessKeys, objects } = this.#stores.metadata;
+    const parts = (await uploads.parts(address, 0, MULTIPART_PARTS_MAX)).parts.map(({ record }) => record);
+    if (parts.length === 0) return undefined;
+    const reopened = { bucket, upload, parts };
+    if (isReplica(upload, (id) => accessKeys.get(id))) return { ...reopened, leftOpen: 'replica' };
+    const isIdle =
+      this.#isRolledBack(revision) ||
+      upload.idleAfter !== undefined ||
+      this.#reportedIdle.has(idleName(bucket.name, upload, parts));
+    // An object of the upload proves its completion.
+    const isLeft = isIdle && (await objects.get(address))?.record.upload !== upload.id;
+    return { ...reopened, leftOpen: isLeft ? 'idle' : undefined };
+  }
+
+  /**
+   * Whether no restore has brought the record back, so that the shards went back with it or nothing was lost.
+   * The later parts of such an upload are gone, and its object would be truncated.
+   */
+  #isRolledBack(revision: number): boolean {
+    const { restoredUpTo } = this.#stores.metadata.lineage;
+    return restoredUpTo === undefined ? this.#recovery.reportedBy === undefined : revision > restoredUpTo;
   }
 
   async #describe(reopened: Reopened): Promise<Listed> {
-    const { bucket, upload, parts } = reopened;
+    const { bucket, upload, parts, leftOpen } = reopened;
     const obstacle = await this.#obstacleTo(reopened);
     const retention = upload.retention ?? defaultRetention(bucket.settings?.objectLock, 0);
+    const calendar = calendarOf(this.#stores.config.maintenance.lifecycle);
+    const begun = { key: upload.key, initiatedMs: Date.parse(upload.initiated) };
+    const abort = uploadExpiry(rulesOf(bucket), begun, calendar);
     return {
       ...{ bucket: bucket.name, key: upload.key, upload_id: upload.id, parts: parts.length },
       size: parts.reduce((sum, { size }) => sum + size, 0),
       locked: retention !== undefined || upload.legalHold === 'ON',
+      last_part: lastPartTime(parts),
       ...(obstacle !== undefined && { obstacle }),
+      ...(leftOpen !== undefined && { left_open: leftOpen }),
+      ...(abort !== undefined && { abort_date: new Date(abort.atMs).toISOString() }),
     };
   }
 
-  async #obstacleTo({ bucket, upload, parts }: Reopened): Promise<string | undefined> {
+  async #obstacleTo({ bucket, upload, parts, leftOpen }: Reopened): Promise<string | undefined> {
     const found = await this.#stores.metadata.objects.get({ bucketId: bucket.id, key: upload.key });
     const other = found?.record.upload === upload.id ? undefined : found?.record;
-    const isOlder = other !== undefined && other.modified <= lastModified(parts);
+    const isOlder = other !== undefined && other.modified <= lastPartTime(parts);
     const isVersioned = bucket.versioning !== undefined;
     if (other !== undefined && !isOlder && !isVersioned) return NEWER_OBJECT;
+    if (leftOpen !== undefined) return LEFT_OPEN[leftOpen];
+    const doubt = await this.#doubtAbout(bucket, parts);
+    return doubt ?? (isOlder ? `it would ${isVersioned ? 'hide' : 'replace'} an older object` : undefined);
+  }
+
+  async #doubtAbout(bucket: BucketRecord, parts: readonly PartRecord[]): Promise<string | undefined> {
     const gap = parts.findIndex(({ number }, at) => number !== at + 1);
     if (gap >= 0) return `part ${gap + 1} is missing`;
-    if (Date.parse(lastModified(parts)) > Date.parse(this.#recovery.since))
+    if (Date.parse(lastPartTime(parts)) > Date.parse(this.#recovery.since))
       return 'a part is dated after the recovery, so its client may still be uploading';
-    return isOlder ? `it would ${isVersioned ? 'hide' : 'replace'} an older object` : undefined;
+    return (await this.#mayHaveUnrecordedReplicas(bucket))
+      ? 'its bucket has replicas, so it may be one'
+      : undefined;
   }
-}
 
-function lastModified(parts: readonly PartRecord[]): string {
-  return parts.reduce((last, { modified }) => (modified > last ? modified : last), '');
+  /** It looks only at the first versions of the bucket. */
+  async #mayHaveUnrecordedReplicas(bucket: BucketRecord): Promise<boolean> {
+    const { metadata, objects } = this.#stores;
+    if (metadata.members.clusterVersion >= VERSION_6 || bucket.versioning === undefined) return false;
+    return getOrCreate(this.#hasReplicas, bucket.id, async () => {
+      const query = { prefix: '', delimiter: '', keyMarker: '', versionMarker: '', limit: PAGE_ROWS };
+      const listed = await objects.listVersions({ bucket, ...query });
+      const entries = listed.kind === 'no-such-bucket' ? [] : listed.page.entries;
+      return entries.some(
+        (entry) => entry.kind === 'version' && entry.version.record.replication === 'REPLICA',
+      );
+    });
+  }
 }
 
 /** The object is stored like an imported one. The default retention and lifecycle ages begin now. */
 function placeOf({ bucket, upload, parts }: Reopened, nowMs: number): Replica {
-  const modified = lastModified(parts);
+  const modified = upload.replicaModified ?? lastPartTime(parts);
   const place = { isImported: true, modified, arrived: new Date(nowMs).toISOString() } as const;
-  if (bucket.versioning === undefined) return place;
-  // A repeated completion then finds its version, and adds no second one.
-  const chance = createHash('sha256').update(upload.id).digest();
-  return { ...place, versionId: composeVersionId(Date.parse(modified), chance, undefined) };
+  return bucket.versioning === undefined
+    ? place
+    : { ...place, versionId: guessedVersionId(upload, modified) };
 }

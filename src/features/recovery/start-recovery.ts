@@ -11,7 +11,7 @@ import type { Feature, FeatureContext } from '../feature.ts';
 import { previewDeletions } from './deletion-preview.ts';
 import { expiringFinding, listExpiring } from './expiring-versions.ts';
 import type { Finding } from './finding.ts';
-import { nodeFindings } from './node-findings.ts';
+import { nodeFindings, readReport } from './node-findings.ts';
 import { outboundFindings } from './outbound-findings.ts';
 import { ReopenedUploads } from './reopened-uploads.ts';
 
@@ -54,7 +54,7 @@ export function startRecovery(node: FeatureContext, { clock, logger }: Runtime) 
     if (action === 'deletions' || action === 'node') return { ...state, ...(await find(action)) };
     return {
       ...state,
-      ...(await onUploads(recovery && new ReopenedUploads(node, recovery), request, logger)),
+      ...(await onUploads(recovery && (await uploadsOf(node, recovery)), request, logger)),
     };
   };
   return {
@@ -65,6 +65,11 @@ export function startRecovery(node: FeatureContext, { clock, logger }: Runtime) 
       await Promise.all(Object.values(counts).map((count) => count.idle()));
     },
   } satisfies Feature;
+}
+
+async function uploadsOf(node: FeatureContext, recovery: ProvisionalRecovery): Promise<ReopenedUploads> {
+  const report = recovery.reportedBy === node.self ? await readReport(node) : undefined;
+  return new ReopenedUploads(node, recovery, report?.idle?.names ?? []);
 }
 
 async function onUploads(
@@ -83,7 +88,7 @@ async function onUploads(
 
 async function accept(node: FeatureContext, { force = false }: Request, logger: Logger): Promise<void> {
   const recovery = await node.recovery.read();
-  if (recovery && !force && (await new ReopenedUploads(node, recovery).list(1)).length > 0)
+  if (recovery && !force && (await (await uploadsOf(node, recovery)).needsDecision()))
     throw invalidRequest(
       'Reopened uploads may have been complete objects, and a lifecycle rule could abort them. ' +
         '"predastore recovery status" lists them. Complete or abort them first, or add --keep-uploads.',
@@ -98,6 +103,7 @@ function stateOf(recovery: ProvisionalRecovery | undefined): Reply {
     provisional: true,
     since: recovery.since,
     up_to: recovery.upTo,
+    ...(recovery.reportedBy !== undefined && { reported_by: recovery.reportedBy }),
     released: [...(recovery.released ?? [])],
   };
 }

@@ -151,7 +151,14 @@ const plainBlobs = fields({ blobs: list(blob) }, { parts: list(part) });
 
 const upload = fields(
   { ...described, id: text, key: text, initiated: text, account: text },
-  { ...properties, checksum: texts, initiator: text, initiatorId: text },
+  {
+    ...properties,
+    checksum: texts,
+    initiator: text,
+    initiatorId: text,
+    replicaModified: text,
+    idleAfter: text,
+  },
 );
 const uploadedPart = fields(
   {
@@ -164,7 +171,7 @@ const uploadedPart = fields(
     request: text,
     blobs: list(blob),
   },
-  { checksums: texts, rewrites: text },
+  { checksums: texts, rewrites: text, arrived: text },
 );
 const bucket = fields(
   {

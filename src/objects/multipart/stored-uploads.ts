@@ -21,7 +21,7 @@ import { composeWriteId } from '../../base/core/ids.ts';
 import { newKeyRecord } from '../customer-key.ts';
 import { bucketSurvivedCommit } from '../commit/bucket-condition.ts';
 import { commitUploadWithinQuota } from '../commit/within-quota.ts';
-import { VERSION_5 } from '../../contracts/cluster-version.ts';
+import { VERSION_5, VERSION_6 } from '../../contracts/cluster-version.ts';
 import type { UploadRecord } from '../../contracts/records.ts';
 import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
 
@@ -53,7 +53,8 @@ async function createUpload(
   request: CreateUploadRequest,
 ): Promise<CreateUploadOutcome> {
   const { clock, random, self } = context;
-  const { key, headers, meta, account, initiator, initiatorId, checksum, requestId } = request;
+  const { key, headers, meta, account, initiator, initiatorId, replicaModified, checksum, requestId } =
+    request;
   const nowMs = clock.nowMs();
   // Time-ordered and unique, like a write.
   const id: string = composeWriteId(nowMs, self, random.bytes(CHANCE_BYTES));
@@ -67,6 +68,7 @@ async function createUpload(
     account,
     ...(initiator === undefined || !context.metadata.members.isFinalized ? {} : { initiator }),
     ...(initiatorId && context.metadata.members.clusterVersion >= VERSION_5 && { initiatorId }),
+    ...(replicaModified && context.metadata.members.clusterVersion >= VERSION_6 && { replicaModified }),
     ...request.properties,
     ...(request.customerKey && { customerKey: newKeyRecord(random, request.customerKey) }),
     ...(checksum === undefined ? {} : { checksum }),

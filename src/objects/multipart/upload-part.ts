@@ -28,6 +28,8 @@ import { PART_BYTES_MAX } from '../../base/core/limits.ts';
 import { openSource } from '../read/read-source.ts';
 import { VERSION_6 } from '../../contracts/cluster-version.ts';
 
+const SLOW_PART_MS = 10_000;
+
 export async function uploadPart(
   context: ObjectContext,
   request: UploadPartRequest,
@@ -120,7 +122,7 @@ async function commit(
 ): Promise<StoredPart> {
   const { uploads } = context.metadata;
   const address = uploadAddressOf(request);
-  const record = withoutRemovedNodes(context, stored.record);
+  const record = withArrival(context, withoutRemovedNodes(context, stored.record));
   const condition = (): boolean => pending.isIntact() && !countsRemovedNode(context, record.blobs);
   const outcome = await uploads.putPart(address, record, condition);
   if (outcome.kind === 'conflict') {
@@ -138,6 +140,14 @@ async function commit(
     return { kind: 'stored', part: record, ...(kms && { kms }), missingShards, nearFull, overflow };
   }
   return { kind: 'no-such-upload' };
+}
+
+/** A recovery must not take an upload for idle because its last part took long. */
+function withArrival({ clock, metadata }: ObjectContext, part: PartRecord): PartRecord {
+  const nowMs = clock.nowMs();
+  const isSlow = nowMs > Date.parse(part.modified) + SLOW_PART_MS;
+  if (!isSlow || metadata.members.clusterVersion < VERSION_6) return part;
+  return { ...part, arrived: new Date(nowMs).toISOString() };
 }
 
 export function uploadAddressOf({ bucket, key, uploadId }: UploadLocator): UploadAddress {

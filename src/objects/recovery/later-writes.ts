@@ -136,6 +136,7 @@ async function relocateRecords({ view, unscanned }: LaterWritesPlan, blobs: Foun
 class LaterWrites implements BaseView {
   readonly applied: number;
   readonly appliedMs: number;
+  readonly isComplete: boolean;
   readonly order: WriteOrder;
   readonly overwritten = new NameList();
   readonly #plan: LaterWritesPlan;
@@ -150,6 +151,7 @@ class LaterWrites implements BaseView {
     this.#blobs = blobs;
     this.#buckets = view.decoded.buckets.list().map(({ record }) => record);
     this.applied = view.position.applied;
+    this.isComplete = plan.isViewComplete && plan.foreignUntilMs === 0;
     this.order = new WriteOrder(seals, plan.nowMs, {
       stream: view.stream,
       applied: this.applied,

@@ -11,7 +11,8 @@
 //   - A write counts as deleted if the scanned nodes have too few of its shards to read it, because deleting
 //     an object deletes its shards. A node that was not scanned is assumed to have its shards.
 //   - Shards do not show whether an upload was completed. Parts become an open upload, or an object if the
-//     caller sets `completesUploads`. That object is a guess, so its key is reported.
+//     caller sets `completesUploads`. That object is a guess, so its key is reported. An idle upload and a
+//     replica always stay open (upload-outcomes.ts).
 //   - Appends are joined with the bytes before them (appended-objects.ts), and their keys are reported.
 //   - A bucket gets the name, id and account that are embedded in its newest write.
 //
@@ -38,17 +39,10 @@
 
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
-import { VERSION_4 } from '../../contracts/cluster-version.ts';
+import { VERSION_4, VERSION_6 } from '../../contracts/cluster-version.ts';
 import type { BucketRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
-import { createHash } from 'node:crypto';
 import { assert } from '../../base/core/assert.ts';
-import {
-  composeVersionId,
-  NULL_VERSION,
-  versionIdBytes,
-  writeTimeMs,
-  type WriteId,
-} from '../../base/core/ids.ts';
+import { NULL_VERSION, versionIdBytes, writeTimeMs, type WriteId } from '../../base/core/ids.ts';
 import { MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
 import type { BackupFile } from './backup-directory.ts';
 import type { BackupHeader } from './backup-format.ts';
@@ -74,8 +68,6 @@ import {
 import { dismissWrites } from '../../metadata/blobs/dismissed-writes.ts';
 import { scanParts, type UploadAddress } from '../../metadata/view/upload-listing.ts';
 import type { View } from '../../metadata/view/view.ts';
-import { assembledObject } from '../multipart/assembled-object.ts';
-import { checksumOfParts } from '../multipart/part-checksums.ts';
 import { reassemble } from './appended-objects.ts';
 import { BackupLoader, type VerifiedBackup } from './backup-loader.ts';
 import { FoundBlobs, type ScannedNodes } from './found-blobs.ts';
@@ -83,6 +75,7 @@ import { NameList, type NamedKeys } from './name-list.ts';
 import { keepReplacedObjects, type KeptOriginals } from './replaced-objects.ts';
 import type { SnapshotsReport } from './snapshot-loader.ts';
 import { StreamReplay, type TruncatedStream } from './stream-replay.ts';
+import { guessedObject, IdleUploads, isReplica } from './upload-outcomes.ts';
 import { ViewFiller } from './view-filler.ts';
 import { withoutAbandonedAttempts, WriteFates } from './write-fates.ts';
 import { CLOCK_SLACK_MS, withAscendingIds, type WriteOrder } from './write-order.ts';
@@ -92,6 +85,8 @@ import { findBuckets, restoredBucket } from './found-buckets.ts';
 export interface BaseView {
   /** Its position. */
   readonly applied: number;
+  /** No change was committed after that. */
+  readonly isComplete: boolean;
   /** Receives the keys at which a newer write replaces an object that is still readable. */
   readonly overwritten: NameList;
   readonly order: WriteOrder;
@@ -112,7 +107,7 @@ export interface RebuildPlan {
   readonly stream?: TruncatedStream | undefined;
   /** The nodes whose shards were scanned. */
   readonly nodes: ScannedNodes;
-  /** If true, uploads with consecutive parts from 1 become objects. Otherwise they are reopened. */
+  /** If true, uploads that may have been completed become objects. Otherwise they are reopened. */
   readonly completesUploads: boolean;
   /** A date after this time was made by a wrong clock. */
   readonly nowMs: number;
@@ -144,8 +139,10 @@ export interface RebuildReport {
   readonly guessed: NamedKeys;
   /** Keys whose upload got parts and is open, because `completesUploads` was not set. */
   readonly reopened: NamedKeys;
-  /** Keys whose upload stays open in spite of `completesUploads` (R3). */
+  /** Keys whose upload stays open in spite of `completesUploads`: by R3, or because it may be a replica. */
   readonly leftOpen: NamedKeys;
+  /** Uploads that stay open because they were idle, as `bucket/key?uploadId=…&lastPart=…`. */
+  readonly idle: NamedKeys;
   /** Keys with several readable writes that the copy does not know. The newest counts, which is a guess. */
   readonly contested: NamedKeys;
   /** Keys whose object was put together from appends. The last one may never have been committed. */
@@ -209,6 +206,7 @@ type Counts = Record<
     | 'guessed'
     | 'reopened'
     | 'leftOpen'
+    | 'idle'
     | 'contested'
     | 'reassembled'
     | 'incomplete'
@@ -255,6 +253,9 @@ class MetadataRebuild {
     withoutSettings: new NameList(),
   };
   #replay: StreamReplay | undefined;
+  readonly #idle: IdleUploads;
+  /** The ids of the buckets in which an upload may be a replica that does not say so. */
+  readonly #destinations = new Set<string>();
   /** For each key that has readable parts, by its subject: the ids of its uploads. */
   readonly #uploads = new Map<string, readonly string[]>();
 
@@ -265,6 +266,10 @@ class MetadataRebuild {
     this.#blobs = new FoundBlobs(plan.seals, nodes);
     this.#fates = new WriteFates(plan, this.#blobs);
     this.#filler = new ViewFiller(view);
+    this.#idle = new IdleUploads(view, () => ({
+      sourceMs: this.#fates.order.sourceMs,
+      isDecided: (id) => plan.base?.isComplete === true || this.#replay?.decidesUpload(id) === true,
+    }));
     const parts = { view, filler: this.#filler, blobs: this.#blobs, asked: nodes };
     this.#copied = copy && new BackupLoader({ ...parts, copy });
   }
@@ -338,7 +343,8 @@ class MetadataRebuild {
 
   async #report(): Promise<RebuildReport> {
     const { copy, base } = this.#plan;
-    const counts = { ...this.#counts, ...this.#guesses, lost: this.#fates.findLost(this.#replay) };
+    const idle = await this.#idle.record(this.#filler);
+    const counts = { ...this.#counts, ...this.#guesses, idle, lost: this.#fates.findLost(this.#replay) };
     const released = await this.#filler.takeReleased(base?.applied ?? 0);
     const dismissed = await dismissWrites(this.#plan.view, this.#fates.dismissed(released, this.#buckets));
     // Only a view that has advanced is installed, and fetched by the other nodes.
@@ -505,18 +511,16 @@ class MetadataRebuild {
     if (parts.length === 0) return;
     this.#counts.replaced += before.length + seals.length - parts.length;
     const upload = open ?? uploadOf(seals) ?? this.#plainUpload(bucketId, key, uploadId, seals);
-    if (this.#mayComplete(uploadId, parts)) {
-      await this.#filler.flush();
-      if (await this.#tryGuess(bucketId, key, await this.#completed(bucketId, upload, parts))) {
-        if (open !== undefined) await this.#filler.remove(subject);
-        return;
-      }
+    const added = parts.filter((one) => !before.includes(one));
+    this.#idle.noteLaterParts(uploadId, added);
+    if (this.#mayComplete(upload, parts) && (await this.#tryGuess(bucketId, upload, parts))) {
+      if (open !== undefined) await this.#filler.remove(subject);
+      return;
     }
     if (open === undefined) {
       await this.#filler.put(uploadSubject(bucketId, uploadId, key), encodeRecord(upload));
       this.#counts.uploads += 1;
     }
-    const added = parts.filter((one) => !before.includes(one));
     await this.#addParts(address, added);
   }
 
@@ -530,15 +534,21 @@ class MetadataRebuild {
     }
   }
 
-  #mayComplete(uploadId: string, parts: readonly PartRecord[]): boolean {
-    if (this.#replay?.hasUpload(uploadId) === true) return false;
-    return this.#plan.completesUploads && parts.every(({ number }, at) => number === at + 1);
+  #mayComplete(upload: UploadRecord, parts: readonly PartRecord[]): boolean {
+    const { completesUploads, view } = this.#plan;
+    if (!completesUploads || this.#replay?.hasUpload(upload.id) === true) return false;
+    if (isReplica(upload, (id) => view.decoded.accessKeys.get(id)?.record)) return false;
+    return !this.#idle.isIdle(upload, parts) && parts.every(({ number }, at) => number === at + 1);
   }
 
   #findUploads(): void {
+    const isUnrecorded = this.#plan.view.decoded.clusterVersion < VERSION_6;
     for (const group of this.#plan.seals.groups()) {
       const { bucket, key, upload } = group[0]?.sealed ?? {};
-      if (bucket === undefined || key === undefined || upload === undefined) continue;
+      if (bucket === undefined || key === undefined) continue;
+      if (isUnrecorded && group.flatMap(objectOf).some(({ replication }) => replication === 'REPLICA'))
+        this.#destinations.add(bucket);
+      if (upload === undefined) continue;
       const isOpen = this.#plan.view.recordAt(uploadSubject(bucket, upload, key)) !== undefined;
       const counts = ({ write, sealed }: FoundEmbeddedRecord): boolean =>
         (isOpen || !this.#fates.isKnown(write)) && this.#blobs.isReadable(sealed.record);
@@ -547,15 +557,19 @@ class MetadataRebuild {
     }
   }
 
-  /** Stores the object of an upload that may never have been completed, unless R3 forbids it. */
-  async #tryGuess(bucketId: string, key: string, guess: ObjectRecord): Promise<boolean> {
+  /** Stores the object of an upload, unless R3 forbids it or the upload may be a replica. */
+  async #tryGuess(bucketId: string, upload: UploadRecord, parts: readonly PartRecord[]): Promise<boolean> {
+    await this.#filler.flush();
+    const { key } = upload;
+    const guess = await guessedObject(upload, parts, this.#buckets.get(bucketId)?.versioning !== undefined);
     const subject = objectSubject(bucketId, key);
     const current = this.#recordAt(subject, decodeObject);
     const uploads = this.#uploads.get(subject) ?? [];
-    const isAllowed =
+    const hidesNothing =
       guess.versionId === undefined
         ? current === undefined && uploads.length <= 1
         : current === undefined || uploads.includes(current.upload ?? '') || byAge(guess, current) < 0;
+    const isAllowed = hidesNothing && !this.#destinations.has(bucketId);
     (isAllowed ? this.#guesses.guessed : this.#guesses.leftOpen).add(this.#nameOf(bucketId, key));
     if (isAllowed) await this.#restoreKey(bucketId, key, [guess]);
     return isAllowed;
@@ -582,21 +596,6 @@ class MetadataRebuild {
     const account = this.#buckets.get(bucketId)?.account ?? '';
     const initiated = new Date(first === undefined ? 0 : writeTimeMs(first.write)).toISOString();
     return { v: 1, id, key, initiated, headers: {}, meta: {}, account, request: '' };
-  }
-
-  /** Builds the object as CompleteMultipartUpload did, but with the time and version of its last part. */
-  async #completed(
-    bucketId: string,
-    upload: UploadRecord,
-    parts: readonly PartRecord[],
-  ): Promise<ObjectRecord> {
-    const plan = upload.checksum;
-    const checksum = plan && (await checksumOfParts(plan, parts));
-    const modified = parts.reduce((last, part) => (part.modified > last ? part.modified : last), '');
-    const object = assembledObject({ upload, parts, plan, checksum, modified, request: upload.request });
-    if (this.#buckets.get(bucketId)?.versioning === undefined) return object;
-    const chance = createHash('sha256').update(upload.id).digest();
-    return { ...object, versionId: composeVersionId(Date.parse(modified), chance, undefined) };
   }
 
   /** Whether the upload began before the backup, which would list it if it had still been open. */

@@ -118,6 +118,11 @@ export class StreamReplay {
     return this.#uploads.has(uploadId) && this.#gap?.hidesOutcome(uploadId) !== true;
   }
 
+  /** Whether an upload that is open after the replay was also open at the end of the stream. */
+  decidesUpload(uploadId: string): boolean {
+    return this.#gap === undefined || this.hasUpload(uploadId);
+  }
+
   /** Leaves out the objects of buckets that nothing names. */
   async apply(view: View, filler: ViewFiller, blobs: FoundBlobs): Promise<ReplayOutcome> {
     for (const { record } of view.decoded.buckets.list()) this.#buckets.add(record.id);

@@ -22,7 +22,7 @@ import type { EmbeddedRecordTable, FoundEmbeddedRecord } from './embedded-record
 /** Clocks of nodes differ by less. */
 export const CLOCK_SLACK_MS = 60_000;
 /** An upload is taken to be at least this fast. */
-const UPLOAD_BYTES_PER_MS = 32;
+export const UPLOAD_BYTES_PER_MS = 32;
 const VERSION_CHANCE_BYTES = 16;
 
 export interface RecoverySource {

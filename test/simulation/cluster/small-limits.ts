@@ -111,6 +111,7 @@ const SMALL_PAGES: Constants = {
   'objects/maintenance/reclaimer.ts': { BATCH_ENTRIES: 8 },
   'objects/maintenance/scrub.ts': { PAGE_KEYS: 16 },
   'objects/recovery/embedded-record-table.ts': { BATCH_SHARDS: 16 },
+  'objects/recovery/upload-outcomes.ts': { PAGE_ROWS: 2 },
   'objects/recovery/view-filler.ts': { BATCH_MESSAGES: 16 },
   'storage/disks/disk-mover.ts': { PAGE_KEYS: 8 },
   'storage/segments/index/rebuild-index.ts': { BATCH_ROWS: 16, PAGE: 8 },

@@ -28,7 +28,7 @@ export function createMultipartUpload(parts: ServiceParts): TypedHandler<'Create
     const lock = requestedLock(request, earliestRetentionMs(parts, request.ReplicaModified));
     const checksum = checksumOf(request);
     const bucket = await authorizeBucket(parts, call, request, 's3:PutObject');
-    await changeOfReplica(parts, call, request);
+    const replicaModified = await changeOfReplica(parts, call, request);
     const key = await writeEncryptionOf(parts, call, bucket, request);
     await requireLockable(parts, call, bucket, lock);
     const { accountId: account = bucket.account, requestId } = call.context;
@@ -48,6 +48,8 @@ export function createMultipartUpload(parts: ServiceParts): TypedHandler<'Create
       properties,
       account,
       ...initiatorOf(await identityOf(parts, call.context)),
+      // An import also sends a date, but over NATS. Its objects are originals, which no site sends again.
+      ...(call.context.origin?.authType !== undefined && { replicaModified }),
       requestId,
       ...(checksum && {
         checksum: { algorithm: digestOf(checksum.ChecksumAlgorithm), type: checksum.ChecksumType },

@@ -45,7 +45,15 @@ const SECTIONS: Readonly<Record<string, readonly [string, string]>> = {
   ],
   uploads: [
     'Reopened uploads, which may have been complete objects',
-    'Check their sizes, and run "predastore recovery complete --all". If it keeps one, it says why; --upload ID --force overrides that. Remove those that you do not want with "predastore recovery abort --all".',
+    'Check their sizes, and run "predastore recovery complete --all". If it keeps one, it says why; --upload ID --force overrides that. Remove those that you do not want with "predastore recovery abort --upload ID".',
+  ],
+  'left-open': [
+    'Uploads that stay open, because they were idle or are replicas',
+    'They do not block the acceptance. If a client did complete one, name it before you accept: "predastore recovery complete --upload ID --force".',
+  ],
+  'expiring-uploads': [
+    'Open uploads that lifecycle rules will abort',
+    'Until then, a client can still complete one. To keep them longer, change the rule.',
   ],
   lost: ['Objects that cannot be read', '"predastore lost list" has the details.'],
   unrestored: ['Later writes that could not be restored', 'Upload them again, unless they were deleted.'],
@@ -90,8 +98,17 @@ const SECTIONS: Readonly<Record<string, readonly [string, string]>> = {
 
 export function reportLines(report: Report): readonly string[] {
   const { provisional, since = '', uploads, silent_nodes: silent } = report;
-  const names = uploads.slice(0, NAMES_SHOWN).map((upload) => uploadLine(upload, upload.obstacle));
-  const findings = [{ kind: 'uploads', count: uploads.length, names }, ...report.findings];
+  const findings = [
+    uploadsFinding(
+      'uploads',
+      uploads.filter((one) => one.left_open === undefined),
+    ),
+    uploadsFinding(
+      'left-open',
+      uploads.filter((one) => one.left_open !== undefined),
+    ),
+    ...report.findings,
+  ];
   const kinds = new Set([...Object.keys(SECTIONS), ...findings.map(({ kind }) => kind)]);
   const lines = [
     ...[...kinds].flatMap((kind) =>
@@ -104,13 +121,30 @@ export function reportLines(report: Report): readonly string[] {
   ];
   if (!provisional) return [NOT_PROVISIONAL, ...lines];
   return [
-    `The recovery of ${since.replace(/\.\d+/, '')} is provisional: the nodes delete only what clients delete.`,
+    `The recovery of ${toSeconds(since)} is provisional: the nodes delete only what clients delete.`,
     ...lines,
     '',
     'Repeat your recent changes of these kinds, which may be lost:',
     ...LOST_CHANGES.map((kinds) => `  ${kinds}`),
     'Then run "predastore recovery accept".',
   ];
+}
+
+export function leftOpenLines(uploads: readonly Upload[]): readonly string[] {
+  return uploads.length === 0 ? [] : sectionOf('left-open', [uploadsFinding('left-open', uploads)]);
+}
+
+export function abortedByRulesLines(uploads: readonly Upload[]): readonly string[] {
+  return uploads.length === 0
+    ? []
+    : sectionOf('expiring-uploads', [uploadsFinding('expiring-uploads', uploads)]);
+}
+
+/** The newest come first, because a client is most likely to have completed those. */
+function uploadsFinding(kind: string, uploads: readonly Upload[]): Finding {
+  const newest = uploads.toSorted((a, b) => (b.last_part ?? '').localeCompare(a.last_part ?? ''));
+  const names = newest.slice(0, NAMES_SHOWN).map((upload) => uploadLine(upload, upload.obstacle));
+  return { kind, count: uploads.length, names };
 }
 
 /** Several nodes report the shards of one write, so their counts cannot be added. */
@@ -131,10 +165,16 @@ function sectionOf(kind: string, findings: readonly Finding[]): readonly string[
   ];
 }
 
+function toSeconds(date: string): string {
+  return date.replace(/\.\d+/, '');
+}
+
 export function uploadLine(upload: Upload, remark: string | undefined): string {
   const notes = [
     `${bytesText(upload.size)} in ${counted(upload.parts, 'part')}`,
+    ...(upload.last_part === undefined ? [] : [`last part ${toSeconds(upload.last_part)}`]),
     ...(upload.locked ? ['locked'] : []),
+    ...(upload.abort_date === undefined ? [] : [`a rule aborts it from ${toSeconds(upload.abort_date)}`]),
     ...(remark === undefined ? [] : [remark]),
   ];
   return `${upload.upload_id}  ${upload.bucket} ${JSON.stringify(upload.key)}  ${notes.join('; ')}`;

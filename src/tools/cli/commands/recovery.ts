@@ -12,7 +12,15 @@ import { jsonText } from '../json-output.ts';
 import { processOutput, writeLines } from '../store/output.ts';
 import { confirm } from './confirm.ts';
 import { printOutcome, withCalls, type NodeCalls, type Outcome } from './node-calls.ts';
-import { NOT_PROVISIONAL, reportLines, uploadLine, type Finding, type Upload } from './recovery-text.ts';
+import {
+  abortedByRulesLines,
+  leftOpenLines,
+  NOT_PROVISIONAL,
+  reportLines,
+  uploadLine,
+  type Finding,
+  type Upload,
+} from './recovery-text.ts';
 
 type Flags = Input<typeof RECOVERY>['flags'];
 type Reply = ReplyOf<'AdminRecovery'>;
@@ -47,7 +55,9 @@ async function clusterOf(calls: NodeCalls): Promise<Cluster> {
   const nodes = await calls.storageNodes();
   const all = await Promise.all(nodes.map((node) => calls.ask<Reply>(node, 'AdminRecovery', {})));
   const answers = all.filter((answer) => answer.kind === 'answer');
-  const chosen = answers.find(({ result }) => result.provisional) ?? answers[0];
+  const provisional = answers.filter(({ result }) => result.provisional);
+  const chosen =
+    provisional.find(({ node, result }) => result.reported_by === node) ?? provisional[0] ?? answers[0];
   if (chosen === undefined)
     throw new CommandError(EXIT.failed, 'No node serves. "predastore status" says why.');
   return { calls, nodes, node: chosen.node, state: chosen.result };
@@ -136,10 +146,8 @@ function nameOf({ bucket, key, upload_id: id }: Upload): Pick<Upload, 'bucket' |
   return { bucket, key, upload_id: id };
 }
 
-async function chosenUploads(cluster: Cluster, { all, upload: ids = [] }: Flags): Promise<readonly Upload[]> {
-  const chosen = (await reopenedUploads(cluster)).filter(
-    (one) => all === true || ids.includes(one.upload_id),
-  );
+function chosenUploads(listed: readonly Upload[], { all, upload: ids = [] }: Flags): readonly Upload[] {
+  const chosen = listed.filter((one) => all === true || ids.includes(one.upload_id));
   const unknown = ids.find((id) => !chosen.some((one) => one.upload_id === id));
   if (unknown !== undefined)
     throw misuse(`${unknown} is not a reopened upload. "predastore recovery status" lists them.`);
@@ -147,7 +155,11 @@ async function chosenUploads(cluster: Cluster, { all, upload: ids = [] }: Flags)
 }
 
 async function endUploads(cluster: Cluster, action: 'complete' | 'abort', flags: Flags): Promise<Outcome> {
-  const chosen = await chosenUploads(cluster, flags);
+  const listed = await reopenedUploads(cluster);
+  const isSkipped = (one: Upload): boolean =>
+    action === 'complete' && flags.all === true && one.left_open !== undefined;
+  const skipped = listed.filter(isSkipped);
+  const chosen = chosenUploads(listed, flags).filter((one) => !isSkipped(one));
   const [verb, done] = action === 'abort' ? ['Permanently remove', 'aborted'] : ['Complete', 'completed'];
   const locked = chosen.filter((one) => one.locked).length;
   if (flags.yes !== true && chosen.length > 0)
@@ -166,15 +178,20 @@ async function endUploads(cluster: Cluster, action: 'complete' | 'abort', flags:
   const lines = [
     ...uploads.map((one) => `${one.outcome.padEnd(10)} ${uploadLine(one, one.reason)}`),
     `${counted(uploads.length - kept, 'upload')} ${done}; ${kept} kept.`,
+    ...leftOpenLines(skipped),
   ];
-  return { json: { uploads }, lines, failed: kept > 0 };
+  return { json: { uploads, left_open: skipped }, lines, failed: kept > 0 };
 }
 
 async function accept(cluster: Cluster, flags: Flags): Promise<Outcome> {
   const { calls, nodes, state } = cluster;
   if (!state.provisional) return { json: { accepted: false, silent_nodes: [] }, lines: [NOT_PROVISIONAL] };
+  const aborted = (await reopenedUploads(cluster)).filter((one) => one.abort_date !== undefined);
+  const aborts = aborted.length > 0 ? `, which will abort ${counted(aborted.length, 'open upload')}` : '';
   if (flags.yes !== true)
-    await confirm('Run the restored rules, and delete all shards that no object uses, also on held disks?');
+    await confirm(
+      `Run the restored rules${aborts}, and delete all shards that no object uses, also on held disks?`,
+    );
   await ask(cluster, { action: 'accept', force: flags['keep-uploads'] === true });
   await Promise.all(nodes.map((node) => calls.ask(node, 'AdminRecovery', { action: 'accept', force: true })));
   const answers = await Promise.all(
@@ -185,7 +202,11 @@ async function accept(cluster: Cluster, flags: Flags): Promise<Outcome> {
   const silent = answers.flatMap(({ node, kind }) => (kind === 'silent' ? node : []));
   const later = `No answer came from ${nodeList(silent)}. When such a node is back, "predastore status" says what it still holds.`;
   return {
-    json: { accepted: true, silent_nodes: silent },
-    lines: ['The recovery is accepted.', ...(silent.length > 0 ? [later] : [])],
+    json: { accepted: true, silent_nodes: silent, expiring_uploads: aborted },
+    lines: [
+      'The recovery is accepted.',
+      ...(silent.length > 0 ? [later] : []),
+      ...abortedByRulesLines(aborted),
+    ],
   };
 }

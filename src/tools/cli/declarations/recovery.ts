@@ -22,7 +22,11 @@ export const RECOVERY = {
     },
     complete: {
       summary: 'make objects of reopened multipart uploads, with their locks',
-      options: { ...SELECTION, '--force': 'also if it replaces or hides an older object, or may lack parts' },
+      options: {
+        ...SELECTION,
+        '--all': 'every reopened upload, except idle ones and replicas',
+        '--force': 'also if it replaces or hides an older object, or may lack parts',
+      },
     },
     abort: { summary: 'permanently remove reopened multipart uploads', options: SELECTION },
     accept: {

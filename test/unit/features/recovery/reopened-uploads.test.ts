@@ -1,0 +1,289 @@
+// Which open uploads a recovery takes for lost objects, for each source of the metadata.
+
+import { readFileSync } from 'node:fs';
+import { describe, expect, test } from '@jest/globals';
+import { policyWithScope } from '../../../../src/auth/policy/key-scope.ts';
+import { bodyOf } from '../../../../src/base/core/body.ts';
+import { ReopenedUploads } from '../../../../src/features/recovery/reopened-uploads.ts';
+import { decodePart, decodeUpload, encodeRecord } from '../../../../src/metadata/records/record-codec.ts';
+import { RECOVERY_SUBJECT } from '../../../../src/metadata/recovery/provisional-recovery.ts';
+import * as subjects from '../../../../src/metadata/subjects.ts';
+import { scanParts, scanUploads } from '../../../../src/metadata/view/upload-listing.ts';
+import { addLaterWrites } from '../../../../src/objects/recovery/later-writes.ts';
+import { rebuildMetadata } from '../../../../src/objects/recovery/metadata-rebuild.ts';
+import { embeddedBucketOf } from '../../../../src/objects/write/embedded-record.ts';
+import { ObjectBench } from '../../../support/object-bench.ts';
+import * as bench from '../../../support/rebuild-bench.ts';
+import { benchOn } from '../../../support/service-bench.ts';
+
+bench.useRebuildBench();
+
+const { BUCKET, NODES } = bench;
+const AT = Date.parse('2026-06-01T00:00:00Z');
+const [MINUTE, HOUR] = [60_000, 3_600_000];
+const STREAM = '2026-01-01T00:00:00.000Z';
+const iso = (timeMs) => new Date(timeMs).toISOString();
+const version = (number) => [subjects.VERSION_SUBJECT, { v: 1, version: number }];
+const SITE_KEY = [
+  subjects.accessKeySubject('SITE'),
+  {
+    ...{ v: 1, id: 'SITE', account: BUCKET.account, name: '', secret: 's', created: STREAM },
+    policy: policyWithScope('', { buckets: ['kept'], replication: true }),
+  },
+];
+let uploadCount = 0;
+
+/** Stores the shards of an upload with a part for each time, and returns its records. */
+function upload(key, times, more = {}, ofPart = {}) {
+  const id = String((uploadCount += 1)).padStart(32, '0');
+  const of = {
+    v: 1,
+    id,
+    key,
+    initiated: iso(times[0]),
+    headers: {},
+    meta: {},
+    account: '1',
+    request: 'q',
+    ...more,
+  };
+  const parts = times.map((timeMs, at) => {
+    const { size, modified, blobs } = bench.objectOf(bench.blobAt(timeMs, uploadCount));
+    const record = { v: 1, number: at + 1, size, etag: '1'.repeat(32), modified, blobs, request: 'q' };
+    bench.found(blobs[0].write, { bucket: 'b1', key, in: embeddedBucketOf(BUCKET), upload: id, of, record });
+    return [subjects.partSubject('b1', id, at + 1), { ...record, ...ofPart }];
+  });
+  return [[subjects.uploadSubject('b1', id, key), of], ...parts];
+}
+
+const encoded = (records) => records.map(([subject, record]) => [subject, encodeRecord(record)]);
+const plan = (completesUploads) => ({
+  seals: bench.seals,
+  view: bench.view,
+  completesUploads,
+  nowMs: AT + HOUR,
+});
+
+async function commit(records) {
+  const { view } = bench;
+  const all = encoded([[subjects.bucketSubject(BUCKET.name), BUCKET], ...records]);
+  const messages = all.map(([subject, payload], at) => ({
+    subject,
+    payload,
+    sequence: at + 1,
+    storedMs: AT,
+  }));
+  const batch = { messages, applied: all.length, safe: all.length };
+  await view.adopt(STREAM);
+  view.decoded.anticipate(batch);
+  await view.apply(batch);
+}
+
+async function fromBackup(records, completes, stream?) {
+  const copy = await bench.copyOf(encoded(records), { stream: STREAM, takenMs: AT });
+  return rebuildMetadata({ ...plan(completes), nodes: new Set(NODES), copy, stream });
+}
+
+async function fromView(records, completes, isViewComplete = false) {
+  await commit(records);
+  return addLaterWrites({ ...plan(completes), foreignUntilMs: 0, isViewComplete, unscanned: [] });
+}
+
+/** What a node that serves the view answers. Without a report, nothing was restored. */
+function served(report?, versions = []) {
+  const { view } = bench;
+  const upTo = view.position.applied;
+  const completed = [];
+  const query = { bucketId: 'b1', prefix: '', delimiter: '', keyMarker: '', uploadIdMarker: '', limit: 99 };
+  const stores = {
+    config: { maintenance: { lifecycle: {} } },
+    time: { latestMs: () => AT + HOUR },
+    multipart: { complete: async (request) => completed.push(request) && { kind: 'completed' } },
+    objects: { listVersions: async () => ({ kind: 'page', page: { entries: versions } }) },
+    metadata: {
+      lineage: { restoredUpTo: report && upTo },
+      members: view.decoded,
+      buckets: {
+        list: async () => view.decoded.buckets.list(),
+        get: async (name) => view.decoded.buckets.get(name),
+      },
+      accessKeys: { get: (id) => view.decoded.accessKeys.get(id)?.record },
+      objects: { get: async () => undefined },
+      uploads: {
+        list: async (page) => scanUploads(view.tables, page),
+        get: async ({ key }) => scanUploads(view.tables, { ...query, prefix: key }).entries[0].upload,
+        parts: async (...page) => scanParts(view.tables, ...page),
+      },
+    },
+  };
+  // From cluster version 6 on, a node needs no report.
+  const names = view.decoded.clusterVersion < 6 ? (report?.idle.names ?? []) : [];
+  return { uploads: new ReopenedUploads(stores, { since: iso(AT + HOUR), upTo }, names), completed };
+}
+
+async function verdicts(report?) {
+  const listed = await served(report).uploads.list(99);
+  return Object.fromEntries(listed.map(({ key, left_open: left = 'reopened' }) => [key, left]));
+}
+
+/** The records that the source has. */
+function history(clusterVersion) {
+  const isRecorded = clusterVersion >= 6;
+  const replica = isRecorded ? { replicaModified: STREAM } : { initiator: 'arn:aws:iam::1:user/SITE' };
+  upload('later', [AT + MINUTE]);
+  upload('replica', [AT + MINUTE], replica);
+  return [
+    ...[version(clusterVersion), SITE_KEY],
+    ...upload('abandoned', [AT - HOUR, AT - 2 * MINUTE]),
+    ...upload('just before', [AT - HOUR, AT - 1_000]),
+    ...upload('resumed', [AT - HOUR, AT + MINUTE]).slice(0, 2),
+    ...upload('resumed by a slow clock', [AT - HOUR, AT - 2 * MINUTE]).slice(0, 2),
+    ...(isRecorded
+      ? upload('slow part', [AT - HOUR], {}, { arrived: iso(AT - 1_000) })
+      : upload('slow part', [AT - HOUR], {}, { size: 2 ** 30 })),
+  ];
+}
+
+const MAY_BE_OBJECTS = ['just before', 'later', 'resumed', 'resumed by a slow clock', 'slow part'];
+const LEFT_OPEN = { abandoned: 'idle', replica: 'replica' };
+
+describe.each([
+  ['a view or mirror', 5, fromView],
+  ['a view or mirror', 6, fromView],
+  ['a backup', 5, fromBackup],
+  ['a backup', 6, fromBackup],
+])('from %s at cluster version %i', (_source, clusterVersion, recover) => {
+  test('only an upload that may have been completed later needs a decision', async () => {
+    const records = history(clusterVersion);
+    const report = await recover(records, false);
+    const reopened = Object.fromEntries(MAY_BE_OBJECTS.map((key) => [key, 'reopened']));
+    expect(await verdicts(report)).toEqual({ ...reopened, ...LEFT_OPEN });
+    expect(await served(report).uploads.needsDecision()).toBe(true);
+    expect('idleAfter' in bench.recordOf(records[2][0])).toBe(clusterVersion >= 6);
+  });
+
+  test('--complete-uploads takes the same ones, and the others need force', async () => {
+    const report = await recover(history(clusterVersion), true);
+    expect(report.guessed.names.toSorted()).toEqual(MAY_BE_OBJECTS.map((key) => `kept/${key}`));
+    expect(await verdicts(report)).toEqual(LEFT_OPEN);
+    const { uploads, completed } = served(report);
+    expect(await uploads.needsDecision()).toBe(false);
+    for (const listed of await uploads.list(99)) {
+      expect(await uploads.complete(listed, false)).toEqual(expect.any(String));
+      expect(await uploads.complete(listed, true)).toBeUndefined();
+    }
+    const dates = [iso(AT - 2 * MINUTE), clusterVersion >= 6 ? STREAM : iso(AT + MINUTE)];
+    expect(completed.map(({ replica }) => replica.modified)).toEqual(dates);
+  });
+});
+
+test('from the shards alone, every upload but a replica may have been an object', async () => {
+  upload('old', [AT - HOUR]);
+  upload('replica', [AT], { replicaModified: STREAM });
+  expect(await verdicts(await bench.rebuild())).toEqual({ old: 'reopened', replica: 'replica' });
+});
+
+test('an upload that does not say whether it is a replica needs force in a bucket that has replicas', async () => {
+  const record = bench.objectOf(bench.blobAt(AT), { replication: 'REPLICA' });
+  upload('unknown', [AT]);
+  bench.put('small', record, undefined, { ...BUCKET, versioning: 'Enabled' });
+  await commit([[subjects.bucketSubject(BUCKET.name), { ...BUCKET, versioning: 'Enabled' }]]);
+  const report = await addLaterWrites({
+    ...plan(true),
+    foreignUntilMs: 0,
+    isViewComplete: false,
+    unscanned: [],
+  });
+  expect(report.leftOpen.names).toEqual(['kept/unknown']);
+  const { uploads } = served(report, [{ kind: 'version', version: { record } }]);
+  expect(await uploads.list(9)).toMatchObject([{ obstacle: 'its bucket has replicas, so it may be one' }]);
+});
+
+test('a view that has every change proves that its uploads were not completed', async () => {
+  expect(await verdicts(await fromView([version(6), ...upload('k', [AT])], true, true))).toEqual({
+    k: 'idle',
+  });
+});
+
+test.each([
+  ['continues the backup', 5_000, 'idle'],
+  ['begins after the backup', 5_500, 'reopened'],
+])('a truncated stream that %s decides the uploads that it covers', async (_name, truncatedTo, ofBackup) => {
+  const backup = [version(6), ...upload('in the backup', [AT])];
+  const messages = encoded(upload('in the stream', [AT + MINUTE])).map(([subject, payload], at) => ({
+    ...{ subject, payload, sequence: truncatedTo + at + 1, storedMs: AT + MINUTE },
+  }));
+  const stream = { created: STREAM, truncatedTo, lastSequence: truncatedTo + 2, read: () => messages };
+  expect(await verdicts(await fromBackup(backup, false, stream))).toEqual({
+    'in the backup': ofBackup,
+    'in the stream': 'idle',
+  });
+});
+
+test('a second recovery keeps the verdicts of one that was not accepted', async () => {
+  const records = [
+    ...[version(6), [RECOVERY_SUBJECT, { v: 1, since: iso(AT - HOUR), upTo: 1 }]],
+    ...upload('reopened', [AT - 2 * HOUR]),
+    ...upload('idle', [AT - 3 * HOUR], { idleAfter: iso(AT - 3 * HOUR) }),
+    ...upload('resumed', [AT - 3 * HOUR, AT + MINUTE], { idleAfter: iso(AT - 3 * HOUR) }).slice(0, 2),
+  ];
+  expect(await verdicts(await fromView(records, false))).toEqual({
+    reopened: 'reopened',
+    idle: 'idle',
+    resumed: 'reopened',
+  });
+});
+
+test('before cluster version 5, an old upload may be one that an earlier recovery has reopened', async () => {
+  expect(await verdicts(await fromView([version(4), ...upload('k', [AT - HOUR])], false))).toEqual({
+    k: 'reopened',
+  });
+});
+
+test('an upload of an archive stays open, and the list says when a rule will abort it', async () => {
+  const Rules = [{ ID: 'a', Status: 'Enabled', AbortIncompleteMultipartUpload: { DaysAfterInitiation: 1 } }];
+  const bucket = [subjects.bucketSubject(BUCKET.name), { ...BUCKET, settings: { lifecycle: { Rules } } }];
+  await commit([version(6), bucket, ...upload('k', [AT - HOUR, AT])]);
+  expect(await served().uploads.list(9)).toMatchObject([
+    { left_open: 'idle', last_part: iso(AT), abort_date: iso(AT + 24 * HOUR) },
+  ]);
+});
+
+test.each([5, 6])(
+  'at cluster version %i, uploads record replicas and slow parts, or do not',
+  async (number) => {
+    const stores = new ObjectBench();
+    const { metadata, multipart, context } = stores;
+    Object.defineProperty(metadata.members, 'clusterVersion', { value: number });
+    const service = await benchOn(stores);
+    const bucket = await service.buckets.head('photos');
+    const create = async (origin) => {
+      const request = { Bucket: 'photos', Key: 'k', ReplicaModified: iso(1_000) };
+      const { UploadId } = (await service.ask('CreateMultipartUpload', request, { origin })).result;
+      return (await metadata.uploads.get({ bucketId: bucket.id, key: 'k', uploadId: UploadId })).record;
+    };
+    const [imported, replica] = [await create({}), await create({ authType: 'REST-HEADER' })];
+    expect([imported.replicaModified, replica.replicaModified]).toEqual([
+      undefined,
+      number >= 6 ? iso(1_000) : undefined,
+    ]);
+
+    let nowMs = AT;
+    const body = bodyOf(Buffer.from('part'));
+    Object.assign(context, {
+      clock: Object.create(context.clock, { nowMs: { value: () => (nowMs += MINUTE) } }),
+    });
+    const request = { bucket, key: 'k', uploadId: replica.id, number: 1, requestId: 'q' };
+    const { part } = await multipart.uploadPart(request, body, stores.signal);
+    expect(part.arrived > part.modified).toBe(number >= 6);
+  },
+);
+
+test('the samples of the fields of cluster version 6 are readable', () => {
+  const sample = (name) => readFileSync(`test/golden/uploads/${name}.json`);
+  expect(decodePart(sample('part-v1-arrived')).arrived).toBe('2027-01-04T22:05:00.000Z');
+  expect(decodeUpload(sample('upload-v1-idle-replica'))).toMatchObject({
+    replicaModified: '2027-01-04T21:00:00.000Z',
+    idleAfter: '2027-01-04T22:00:01.000Z',
+  });
+});
