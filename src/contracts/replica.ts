@@ -4,7 +4,7 @@
 /** Headers of the reply to GetBucketVersioning. Another site recognizes the origin of a replica by them. */
 export const BUCKET_ID_HEADER = 'x-predastore-bucket-id';
 export const BUCKET_CREATED_HEADER = 'x-predastore-bucket-created';
-/** Changes when a recovery replaces the metadata, which may then lack replicas. */
+/** Changes with the history of the metadata: after a recovery, the site may lack replicas. */
 export const METADATA_EPOCH_HEADER = 'x-predastore-metadata-epoch';
 /** The longest list of buckets that a replica carries. */
 export const REPLICA_SOURCES_MAX = 8;

@@ -50,9 +50,12 @@ export class ReplicationBench {
     position: async () => this.#position,
     hold: async (position) => Boolean((this.#position = position)),
   };
+  /** The record of the last change of history. Only cluster version 6 has one. */
+  history;
+  members = { isFinalized: false, clusterVersion: 5 };
   controls = new Controls(this.values, this.clock, this.#lease, {
-    members: { isFinalized: false, clusterVersion: 5 },
-    records: () => ({ read: async () => undefined, change: async () => undefined }),
+    members: this.members,
+    records: () => ({ get: () => this.history, read: async () => undefined, change: async () => undefined }),
   });
   /** Replace it to reconfigure the site. */
   site = { name: 'far', endpoint: 'https://far.invalid' };

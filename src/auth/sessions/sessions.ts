@@ -109,7 +109,7 @@ export class Sessions {
     this.#options = options;
   }
 
-  /** Changes with every restore that may have lost changes. Empty before the first one. */
+  /** The id of the metadata's history (metadata/recovery/history.ts). Empty before the first recovery. */
   get metadataEpoch(): string {
     return this.#options.tables.revokedSessions.epoch();
   }

@@ -120,10 +120,6 @@ function describeCopied(copied: BackupRestoreReport): readonly string[] {
     ],
     [copied.unreadable, 'objects of the backup stay although too few of their shards were found'],
     [copied.unproven, 'objects are empty or share their bytes, and are back even if they were deleted'],
-    [
-      copied.keptKeys,
-      'KMS keys were pending deletion and are now disabled: run `predastore kms enable` or `predastore kms remove` for each',
-    ],
   ];
   return [
     `The counts above are added to the backup of node ${node} of ${new Date(takenMs).toISOString()}, ${records} records up to change ${applied} (${path}).`,

@@ -53,6 +53,9 @@ export const adminRecovery = operation('AdminRecovery', {
     reported_by: counter(
       'The node that has its report. Before cluster version 6, only that node knows which uploads are idle.',
     ).optional(),
+    sessions_ended: flag(
+      'It has ended every session, and other sites notice it. False only if it has kept the stream before cluster version 6.',
+    ).optional(),
     released: list(
       RELEASES_MAX,
       text(64),

@@ -5,6 +5,7 @@
 // maintenance state. It gets the mark when it restores the stream, when its shards were written under the
 // stream that was lost, or at its start from a peer. Finalizing the upgrade turns a mark into the record.
 
+import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { DONE, Task, warnOfFailure } from '../../base/platform/task.ts';
 import { VERSION_5 } from '../../contracts/cluster-version.ts';
@@ -17,12 +18,14 @@ import {
 } from '../../contracts/deletion-holds.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { HISTORY } from '../../metadata/records/kinds.ts';
 import { SINGLE } from '../../metadata/records/record-kind.ts';
 import { RECOVERY, type ProvisionalRecovery } from '../../metadata/recovery/provisional-recovery.ts';
 import type { RecordTable } from '../../metadata/tables/record-table.ts';
 import type { DeletionGate, Hold } from '../../objects/deletion-gate.ts';
 import type { MaintenanceState } from '../../objects/maintenance/maintenance-state.ts';
 import { DiskHolds, type DiskHoldsParts } from './disk-holds.ts';
+import { cancelPendingDeletions } from './pending-key-deletions.ts';
 
 const LOOK_MS = 2_000;
 /** Peers of an earlier release never answer. */
@@ -62,10 +65,14 @@ export class RecoveryState {
   static async start(parts: RecoveryStateParts): Promise<RecoveryState> {
     const { gate, clock, logger } = parts;
     const state = new RecoveryState(parts);
-    gate.holdWhile(() => holdOf(state.#records.get(SINGLE) ?? state.#local.notes.provisional));
+    gate.holdWhile(() => holdOf(state.#known));
     gate.holdWhile(() => state.#diskHolds.hold);
     await state.#noticeRestore();
     await state.#askPeers();
+    // A full stream must not keep the node down. The gate is closed, and `accept` repeats the step.
+    await state.#cancelKeyDeletions(state.#known).catch((error: unknown) => {
+      logger.warn('cannot cancel the pending deletions of KMS keys yet', { reason: messageOf(error) });
+    });
     await state.#diskHolds.start();
     if (state.#isSettled()) return state;
     const name = 'sharing the state of a recovery';
@@ -80,9 +87,18 @@ export class RecoveryState {
     return (await this.#records.read(SINGLE)) ?? this.#local.notes.provisional;
   }
 
+  /** False if the recovery has kept its stream below cluster version 6, which cannot record a new history. */
+  hasEndedSessions({ upTo }: ProvisionalRecovery): boolean {
+    const { metadata } = this.#parts;
+    return (
+      metadata.records(HISTORY).get(SINGLE) !== undefined || (metadata.lineage.history?.upTo ?? -1) >= upTo
+    );
+  }
+
   /** Before cluster version 5, it has to be called on every node. So does `release`. */
   async accept(): Promise<void> {
     const { stream } = this.#parts.metadata.blobs;
+    await this.#cancelKeyDeletions(await this.read());
     this.#unasked.clear();
     if (this.#local.notes.provisional !== undefined)
       await this.#local.update({
@@ -128,6 +144,15 @@ export class RecoveryState {
     const { provisional } = this.#local.notes;
     if (provisional !== undefined) await this.#local.update({ provisional: edit(provisional) });
     if (this.#records.get(SINGLE) !== undefined) await this.#records.change(SINGLE, edit);
+  }
+
+  /** As of the local view. */
+  get #known(): ProvisionalRecovery | undefined {
+    return this.#records.get(SINGLE) ?? this.#local.notes.provisional;
+  }
+
+  async #cancelKeyDeletions(recovery: ProvisionalRecovery | undefined): Promise<void> {
+    if (recovery !== undefined) await cancelPendingDeletions(this.#parts.metadata.kmsKeys, recovery);
   }
 
   #hasRecords(): boolean {

@@ -13,6 +13,7 @@ import { expiringFinding, listExpiring } from './expiring-versions.ts';
 import type { Finding } from './finding.ts';
 import { nodeFindings, readReport } from './node-findings.ts';
 import { outboundFindings } from './outbound-findings.ts';
+import { disabledKeys } from './pending-key-deletions.ts';
 import { ReopenedUploads } from './reopened-uploads.ts';
 
 type Request = RequestOf<'AdminRecovery'>;
@@ -27,7 +28,13 @@ export function startRecovery(node: FeatureContext, { clock, logger }: Runtime) 
     const recovery = await node.recovery.read();
     const due = await previewDeletions(sources);
     if (recovery === undefined) return due;
-    return [...due, ...(await expiringFinding(sources, recovery)), ...(await outboundFindings(node))];
+    const disabled = disabledKeys(node.metadata.kmsKeys, recovery);
+    return [
+      ...disabled,
+      ...due,
+      ...(await expiringFinding(sources, recovery)),
+      ...(await outboundFindings(node)),
+    ];
   };
   const searches = { deletions, node: () => nodeFindings(sources) };
   const counts = {
@@ -47,7 +54,7 @@ export function startRecovery(node: FeatureContext, { clock, logger }: Runtime) 
     if (action === 'accept') await accept(node, request, logger);
     if (action === 'resume') await node.recovery.release('protection');
     const recovery = await node.recovery.read();
-    const state = stateOf(recovery);
+    const state = stateOf(node, recovery);
     if (action === undefined || action === 'accept' || action === 'resume') return state;
     if (action === 'expiring')
       return { ...state, ...(recovery && (await listExpiring(sources, recovery, request.after))) };
@@ -97,13 +104,14 @@ async function accept(node: FeatureContext, { force = false }: Request, logger: 
   if (recovery) logger.info('the operator has accepted the recovery', { since: recovery.since });
 }
 
-function stateOf(recovery: ProvisionalRecovery | undefined): Reply {
+function stateOf(node: FeatureContext, recovery: ProvisionalRecovery | undefined): Reply {
   if (recovery === undefined) return { provisional: false };
   return {
     provisional: true,
     since: recovery.since,
     up_to: recovery.upTo,
     ...(recovery.reportedBy !== undefined && { reported_by: recovery.reportedBy }),
+    sessions_ended: node.recovery.hasEndedSessions(recovery),
     released: [...(recovery.released ?? [])],
   };
 }

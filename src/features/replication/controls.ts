@@ -6,11 +6,12 @@
 import { present } from '../../base/core/assert.ts';
 import type { Expectation, Versioned } from '../../metadata/records/commits.ts';
 import { leaseStore, type KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
-import { VERSION_5 } from '../../contracts/cluster-version.ts';
+import { VERSION_5, VERSION_6 } from '../../contracts/cluster-version.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { count, fields, firstVersion, flag, list, parsed, text } from '../../contracts/stored-fields.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { HISTORY } from '../../metadata/records/kinds.ts';
 import { recordKind, SINGLE } from '../../metadata/records/record-kind.ts';
 import { tryCompareAndSet } from '../../metadata/tables/record-table.ts';
 import type { LeaderLease } from '../../cluster/election/leader-lease.ts';
@@ -95,6 +96,17 @@ export class Controls {
   /** Whether the progress and the identities of destinations may be stored. */
   get mayStoreProgress(): boolean {
     return this.#metadata.members.clusterVersion >= VERSION_5;
+  }
+
+  /**
+   * The id of the last change of history, from cluster version 6 on. It leaves out the restores that only a
+   * succession record tells of, because an upgrade must not start a verification.
+   */
+  get recordedHistory(): string | undefined {
+    const metadata = this.#metadata;
+    return metadata.members.clusterVersion >= VERSION_6
+      ? metadata.records(HISTORY).get(SINGLE)?.id
+      : undefined;
   }
 
   async read(): Promise<ControlState> {

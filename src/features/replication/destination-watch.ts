@@ -1,6 +1,6 @@
 // Requests a verification when a destination is no longer the one that the records speak of, because they
 // would otherwise say that an empty bucket has everything. That happens when a site or a rule begins to point
-// elsewhere, and when the bucket there is created again or its site is recovered.
+// elsewhere, when the bucket there is created again, and when either site is recovered.
 //
 // The addresses of sites and the identities of their buckets are stored in the cluster. The destinations of
 // rules are remembered only by the leader: a record names its destination, unless an earlier release wrote
@@ -23,7 +23,7 @@ const ADDRESS_PREFIX = 'replication-address.';
 
 export interface DestinationWatchParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly values: Pick<KvBucket, 'read' | 'write'>;
-  readonly controls: Pick<Controls, 'verify' | 'mayStoreProgress'>;
+  readonly controls: Pick<Controls, 'verify' | 'mayStoreProgress' | 'recordedHistory'>;
   readonly sites: Pick<ReplicationSites, 'route'>;
 }
 
@@ -159,10 +159,12 @@ export class DestinationWatch {
     const { values, controls } = this.#parts;
     const { name, endpoint, id = '' } = site.config;
     const key = ADDRESS_PREFIX + name;
-    const value = Buffer.from(createHash('sha256').update(`${endpoint} ${id}`).digest('hex'));
+    // After this cluster has gone back, its records no longer say what the site has.
+    const known = [endpoint, id, controls.recordedHistory ?? []].flat().join(' ');
+    const value = Buffer.from(createHash('sha256').update(known).digest('hex'));
     const kept = await values.read(key);
     const isKnown = kept !== undefined && value.equals(kept.payload);
-    // A new site has no rules yet. A restore of this cluster keeps them, and loses what the watch has stored.
+    // A new site has no rules yet. If rules name the site, its stored value was lost, and so proves nothing.
     const hasMoved = !isKnown && (kept !== undefined || [...this.#targetsAt(name)].length > 0);
     // In this order, the next leader repeats an interrupted request.
     if (hasMoved) await controls.verify({ site: name, recovered: true });

@@ -44,7 +44,10 @@ export interface LeaderTermParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly buckets: Pick<MetadataStore['buckets'], 'list'>;
   readonly reader: VersionReader;
   readonly sites: Pick<ReplicationSites, 'refresh' | 'route'>;
-  readonly controls: Pick<Controls, 'read' | 'isPaused' | 'verify' | 'noteProgress' | 'mayStoreProgress'>;
+  readonly controls: Pick<
+    Controls,
+    'read' | 'isPaused' | 'verify' | 'noteProgress' | 'mayStoreProgress' | 'recordedHistory'
+  >;
   readonly deletionGate: Pick<DeletionGate, 'admit'>;
   readonly values: DestinationWatchParts['values'];
   readonly openFeed: (listener: ChangeListener, signal: AbortSignal) => Promise<ReplicationFeed>;

@@ -51,6 +51,8 @@ export function kmsKeyTable(parts: TableParts, admin: Pick<StreamAdmin, 'forget'
     ...writtenRecords(parts, kmsKeySubject, decodeKmsKey),
     /** As of the local view, without waiting. */
     get: (id: string): KmsKeyRecord | undefined => kmsKeys.get(id)?.record,
+    /** The revision of the key in the local view, or 0. */
+    revisionOf: (id: string): number => kmsKeys.get(id)?.revision ?? 0,
     withAlias: (account: string, alias: string): KmsKeyRecord | undefined =>
       kmsKeys.named(aliasName(account, alias))?.record,
     /** By id, from the view. */

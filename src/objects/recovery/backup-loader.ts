@@ -12,7 +12,6 @@ import { readBackup, type BackupSummary } from './backup-format.ts';
 import {
   decodeBucket,
   decodeCluster,
-  decodeKmsKey,
   decodeNode,
   decodeObject,
   decodePart,
@@ -22,14 +21,12 @@ import {
 import { markIn } from '../../metadata/rows/retained-rows.ts';
 import {
   CLUSTER_SUBJECT,
-  kmsKeyOf,
   objectSubject,
   parseSubject,
   versionName,
   versionSubject,
   type RecordName,
 } from '../../metadata/subjects.ts';
-import { withDeletionCancelled } from '../../metadata/tables/key-tables.ts';
 import { newestVersion } from '../../metadata/view/version-listing.ts';
 import type { View } from '../../metadata/view/view.ts';
 import type { FoundBlobs, ScannedNodes } from './found-blobs.ts';
@@ -92,8 +89,6 @@ export class BackupLoader {
   readonly unreadable = new NameList();
   /** Objects that are empty or share their blobs. Shards cannot show whether one of these was deleted. */
   readonly unproven = new NameList();
-  /** Ids of the KMS keys that were pending deletion in the copy. */
-  readonly keptKeys = new NameList();
   /** Writes that the view may not have yet. */
   readonly #recent = new Set<WriteId>();
   readonly snapshots: SnapshotLoader;
@@ -164,8 +159,6 @@ export class BackupLoader {
       else this.droppedParts += 1;
     } else if (name.kind === 'retained') {
       await this.#takeRetained(subject, payload, name);
-    } else if (name.kind === 'accessKey' && kmsKeyOf(name.id) !== undefined) {
-      await filler.put(subject, this.#withoutDeletion(payload));
     } else {
       if (name.kind === 'bucket') this.#bucketNames.set(decodeBucket(payload).id, name.name);
       await filler.put(subject, payload);
@@ -185,14 +178,6 @@ export class BackupLoader {
     const nameInSnapshot = (): string => `${this.nameOf(row.bucketId, row.key)} in snapshot ${row.number}`;
     if (record === undefined || !this.#stands(record, nameInSnapshot)) return this.snapshots.markLost(row);
     return filler.put(subject, encodeObject(blobs.relocated(record)));
-  }
-
-  /** The deletion may have been cancelled after the copy, and the key used again. */
-  #withoutDeletion(payload: Buffer): Buffer {
-    const key = decodeKmsKey(payload);
-    if (key.state !== 'deleting') return payload;
-    this.keptKeys.add(key.id);
-    return encodeRecord(withDeletionCancelled(key));
   }
 
   async #takeObject(

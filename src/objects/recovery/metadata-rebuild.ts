@@ -193,8 +193,6 @@ export interface BackupRestoreReport extends BackupFile, Pick<BackupHeader, 'nod
   readonly leftOut: NamedKeys;
   /** Objects that are empty or share their blobs, so that shards cannot show whether they were deleted. */
   readonly unproven: NamedKeys;
-  /** Ids of KMS keys that were pending deletion, and are disabled instead. */
-  readonly keptKeys: NamedKeys;
   readonly snapshots: SnapshotsReport;
 }
 
@@ -356,8 +354,8 @@ class MetadataRebuild {
     // this view.
     await this.#filler.reach(applied + 1);
     const { deleted, replaced: replacedSince } = this.#copied.fates();
-    const { droppedParts, droppedVersions, unreadable, unproven, keptKeys } = this.#copied;
-    const told = { deleted, unreadable, unproven, keptKeys, undecided: this.#undecided, early: this.#early };
+    const { droppedParts, droppedVersions, unreadable, unproven } = this.#copied;
+    const told = { deleted, unreadable, unproven, undecided: this.#undecided, early: this.#early };
     const copied = {
       path,
       node,

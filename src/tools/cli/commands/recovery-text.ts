@@ -9,7 +9,7 @@ type Reply = ReplyOf<'AdminRecovery'>;
 export type Upload = NonNullable<Reply['uploads']>[number];
 export type Finding = NonNullable<Reply['findings']>[number] & { readonly node?: number };
 
-interface Report extends Pick<Reply, 'provisional' | 'since'> {
+interface Report extends Pick<Reply, 'provisional' | 'since' | 'sessions_ended'> {
   readonly uploads: readonly Upload[];
   readonly findings: readonly Finding[];
   readonly silent_nodes: readonly number[];
@@ -122,6 +122,7 @@ export function reportLines(report: Report): readonly string[] {
   if (!provisional) return [NOT_PROVISIONAL, ...lines];
   return [
     `The recovery of ${toSeconds(since)} is provisional: the nodes delete only what clients delete.`,
+    ...sessionLines(report),
     ...lines,
     '',
     'Repeat your recent changes of these kinds, which may be lost:',
@@ -145,6 +146,16 @@ function uploadsFinding(kind: string, uploads: readonly Upload[]): Finding {
   const newest = uploads.toSorted((a, b) => (b.last_part ?? '').localeCompare(a.last_part ?? ''));
   const names = newest.slice(0, NAMES_SHOWN).map((upload) => uploadLine(upload, upload.obstacle));
   return { kind, count: uploads.length, names };
+}
+
+/** Nodes of earlier releases do not tell. */
+function sessionLines({ sessions_ended: haveEnded }: Report): readonly string[] {
+  if (haveEnded === undefined) return [];
+  if (haveEnded) return ['All sessions have ended, so their users must sign in or assume their roles again.'];
+  return [
+    'Sessions have NOT ended, because the upgrade was not finalized: revoked ones may work again.',
+    'To end them, run "predastore upgrade finalize", stop every node, run "predastore recover --apply" on each, and start them.',
+  ];
 }
 
 /** Several nodes report the shards of one write, so their counts cannot be added. */

@@ -50,6 +50,8 @@ const SOURCES = {
   undecided:
     'chosen when the nodes start: the stream if it is intact, or else the newest view and the shards, or else the newest backup and the shards',
 } as const;
+const PROVISIONAL =
+  'Unless another node serves at the start, the recovery is provisional: the nodes hold deletions until you accept it. After the start, run "predastore recovery status".';
 const UPLOADS_STAY_OPEN =
   '--complete-uploads leaves out the uploads that the metadata already has. If an earlier recovery has reopened them, add --rebuild, and read what that loses.';
 
@@ -193,7 +195,10 @@ function linesOf(plan: RecoveryPlan, applied: boolean): readonly string[] {
 
 function notesOf(plans: readonly RecoveryPlan[], { completesUploads }: RecoverOptions): readonly string[] {
   const hasViews = plans.every(({ source }) => source === 'view' || source === 'peers');
-  return completesUploads && hasViews ? [UPLOADS_STAY_OPEN] : [];
+  return [
+    ...(completesUploads && hasViews ? [UPLOADS_STAY_OPEN] : []),
+    ...(plans.some(({ source }) => source !== 'peers') ? [PROVISIONAL] : []),
+  ];
 }
 
 function conclusionOf(plans: readonly RecoveryPlan[], applied: boolean): string {

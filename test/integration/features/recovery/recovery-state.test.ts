@@ -7,6 +7,7 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { systemClock as clock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger as logger } from '../../../../src/base/platform/log.ts';
 import { GATED_STEPS, RELEASES_MAX } from '../../../../src/contracts/deletion-holds.ts';
+import { disabledKeys } from '../../../../src/features/recovery/pending-key-deletions.ts';
 import { RecoveryState } from '../../../../src/features/recovery/recovery-state.ts';
 import { RECOVERY } from '../../../../src/metadata/recovery/provisional-recovery.ts';
 import { VERSION_SUBJECT } from '../../../../src/metadata/subjects.ts';
@@ -122,6 +123,64 @@ test('before finalizing, a node holds if its shards are of the lost stream, or i
   await setVersion(5);
   await until(async () => (await record()) !== undefined, 20_000);
   expect(follower.isHeld()).toBe(true);
+});
+
+const KEY = { v: 1, account: '000000000000', alias: '', description: '', created: '', secrets: ['s'] };
+const PENDING = { state: 'deleting', deletes: '2026-01-05T09:00:00.000Z', waitDays: 7 };
+
+async function recoverInPlace() {
+  await planes.close(opened);
+  const markLocally = async (provisional) => (await fileOf(1)).update({ provisional });
+  const rollback = { peers: [], disks: [], isMember: true, isOriginal: true, isRecovered: true };
+  opened = await planes.open(nats.urls, 1, opened.directory, {
+    markLocally,
+    rollback: { ...rollback, startsAlone: async () => false, onWaiting: () => undefined },
+  });
+}
+
+test.each([
+  [4, restore, true],
+  [5, restore, true],
+  [6, restore, true],
+  [4, recoverInPlace, false],
+  [5, recoverInPlace, false],
+  [6, recoverInPlace, true],
+])('at version %i, %p cancels the deletion of a KMS key once', async (version, goBack, endsSessions) => {
+  const keys = () => opened.plane.kmsKeys;
+  await setVersion(version);
+  // The setting of the stream would still say 6.
+  const { streams } = await jetstreamManager(opened.bus.control.nats);
+  const { metadata } = (await streams.info('KV_s3')).config;
+  await streams.update('KV_s3', { metadata: { ...metadata, 'predastore.cluster_version': `${version}` } });
+  await keys().add({ ...KEY, id: 'live', state: 'enabled' });
+  await keys().add({ ...KEY, id: 'pending', ...PENDING });
+  await goBack();
+  const { state } = await start(1);
+  expect(keys().list()).toEqual([
+    { ...KEY, id: 'live', state: 'enabled' },
+    { ...KEY, id: 'pending', state: 'disabled', cancellations: 1 },
+  ]);
+  const recovery = await state.read();
+  expect(disabledKeys(keys(), recovery)).toEqual([{ kind: 'disabled-keys', count: 1, names: ['pending'] }]);
+  expect([state.hasEndedSessions(recovery), opened.plane.revokedSessions.epoch() !== '']).toEqual([
+    endsSessions,
+    endsSessions,
+  ]);
+  await keys().change('pending', (key) => ({ ...key, ...PENDING }));
+  await (await start(1)).state.accept();
+  expect(keys().get('pending').state).toBe('deleting');
+});
+
+test('an acceptance fails while the deletion of a KMS key cannot be cancelled', async () => {
+  await opened.plane.kmsKeys.add({ ...KEY, id: 'pending', ...PENDING });
+  await restore();
+  const change = jest.spyOn(opened.plane.kmsKeys, 'change').mockRejectedValue(new Error('full'));
+  const { state, isHeld } = await start(1);
+  await expect(state.accept()).rejects.toThrow('full');
+  expect(isHeld()).toBe(true);
+  change.mockRestore();
+  await state.accept();
+  expect([isHeld(), opened.plane.kmsKeys.get('pending').state]).toEqual([false, 'disabled']);
 });
 
 test('a held disk closes the gate of every node, also while its node is down', async () => {

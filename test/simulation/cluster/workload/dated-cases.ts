@@ -145,7 +145,7 @@ export const DATED_CASES: Readonly<Record<string, (bucket: CaseBucket, days: num
     await bucket.kms({ action: 'delete', key, days: 7 });
     const exists = async () =>
       (await bucket.kms({})).some(({ arn, state }) => arn === key && state !== 'deleted');
-    // A date that is long overdue gets a new period, and a rebuild cancels the deletion.
+    // A date that is long overdue gets a new period, and a recovery cancels the deletion.
     return { dueMs, exists, mayStay: true };
   },
 };

@@ -7,7 +7,6 @@ import { rebuildMetadata } from '../../../../src/objects/recovery/metadata-rebui
 import { encodeObject, encodeRecord } from '../../../../src/metadata/records/record-codec.ts';
 import { embeddedBucketOf } from '../../../../src/objects/write/embedded-record.ts';
 import {
-  kmsKeySubject,
   objectSubject,
   partSubject,
   uploadSubject,
@@ -248,19 +247,6 @@ test('on top of a copy, newer writes are added, and objects without shards are o
   // Beyond every view that the copy includes; and nothing is deleted on the way.
   expect(view.position.applied).toBe(5_001);
   expect(view.reclaim.dueEntries(Date.now(), 1)).toEqual([]);
-});
-
-test('a KMS key that was pending deletion in the copy comes back disabled, and is named', async () => {
-  const key = { v: 1, account: BUCKET.account, alias: '', description: '', created: '', secrets: ['s'] };
-  const live = { ...key, id: 'live', state: 'enabled' };
-  const pending = { ...key, id: 'pending', state: 'deleting', deletes: BUCKET.created, waitDays: 7 };
-  const copy = await copyOf([live, pending].map((one) => [kmsKeySubject(one.id), encodeRecord(one)]));
-  const report = await rebuildMetadata({ seals, view, nodes: new Set(NODES), completesUploads: false, copy });
-  expect(['live', 'pending'].map((id) => recordOf(kmsKeySubject(id)))).toEqual([
-    live,
-    { ...key, id: 'pending', state: 'disabled', cancellations: 1 },
-  ]);
-  expect(report.copied.keptKeys.names).toEqual(['pending']);
 });
 
 test('no object of the copy is omitted if one of its nodes was not asked', async () => {
