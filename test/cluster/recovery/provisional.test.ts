@@ -134,9 +134,10 @@ test('a completed upload has its locks, and neither hides nor replaces a later o
   });
   const [{ upload_id: id }] = (await first.json('recover', 'status')).uploads;
   expect((await first.predastore('recovery', 'complete', '--upload', id, '--force', '--yes')).code).toBe(1);
-  await followRemedy(first, report, 'Check their sizes, and run', ({ run }) =>
-    run('predastore recovery abort', { append: '--yes' }),
-  );
+  await followRemedy(first, report, 'Check their sizes, and run', async ({ run }) => {
+    for (const { upload_id: ID } of (await first.json('recovery', 'status')).uploads)
+      await run('predastore recovery abort', { values: { ID }, append: '--yes' });
+  });
   for (const Bucket of ['plain', 'vault']) expect(String(await read({ Bucket, Key: 'large' }))).toBe('later');
   const { Versions } = await send('ListObjectVersions', { Bucket: 'vault' });
   const version = { Bucket: 'vault', Key: 'large', VersionId: Versions[1].VersionId };
