@@ -15,6 +15,7 @@ import { nodeFindings, readReport } from './node-findings.ts';
 import { outboundFindings } from './outbound-findings.ts';
 import { disabledKeys } from './pending-key-deletions.ts';
 import { ReopenedUploads } from './reopened-uploads.ts';
+import { findViperblockVolumes } from './viperblock-volumes.ts';
 
 type Request = RequestOf<'AdminRecovery'>;
 type Reply = ReplyOf<'AdminRecovery'>;
@@ -34,6 +35,7 @@ export function startRecovery(node: FeatureContext, { clock, logger }: Runtime) 
       ...due,
       ...(await expiringFinding(sources, recovery)),
       ...(await outboundFindings(node)),
+      ...(await findViperblockVolumes(node)),
     ];
   };
   const searches = { deletions, node: () => nodeFindings(sources) };

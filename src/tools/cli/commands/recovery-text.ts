@@ -30,6 +30,10 @@ const LOST_CHANGES = [
 
 /** The title and the advice for each kind of finding. */
 const SECTIONS: Readonly<Record<string, readonly [string, string]>> = {
+  viperblock: [
+    'Buckets with Viperblock volumes',
+    'Do not attach an encrypted volume that was in use after the restored state: it would use AES-GCM nonces twice, which exposes its data. Keep its instance stopped, and replace it with a new volume from a snapshot. See "After a recovery" in docs/guide/spinifex.md.',
+  ],
   backup: ['The backup that was used', 'Of the changes after it, uploads with content have returned.'],
   buckets: [
     'Buckets that have returned without their settings',
