@@ -14,7 +14,10 @@ export interface PublisherPlan {
   readonly self: NodeId;
   /** Set if tenants can log in to the servers of this bus. */
   readonly loginBus?: Bus | undefined;
-  readonly metadata: Pick<MetadataPlane, 'buckets' | 'disclosures' | 'leases' | 'localSequence'>;
+  readonly metadata: Pick<
+    MetadataPlane,
+    'buckets' | 'disclosures' | 'leases' | 'lineage' | 'localSequence' | 'members'
+  >;
   readonly webhooks: WebhookSink;
 }
 
@@ -31,6 +34,7 @@ export function createPublisher(
     disclosures: metadata.disclosures,
     holds: metadata.leases.holds,
     localSequence: () => metadata.localSequence,
+    numbering: () => ({ history: metadata.lineage.history, clusterVersion: metadata.members.clusterVersion }),
     lease: new LeaderLease({ values, clock, holder, connection }),
     events: new EventLog(connection, { loginBus, relays: new RelayChoice(connection, clock) }),
     webhooks,

@@ -21,14 +21,15 @@ export interface ObjectChange {
   readonly note?: EventNote;
   /** Absent if the commit does not have it, as before the upgrade is finalized. */
   readonly caller?: EventCaller | undefined;
-  /** The sequence in the metadata stream, which orders the changes of a key. */
+  /** The sequence in the metadata stream. */
   readonly sequence: number;
+  /** Orders the changes of a key, also across recoveries (sequencer.ts). */
+  readonly sequencer: string;
   readonly storedMs: number;
 }
 
 const VERSION = '2.1';
 const SCHEMA_VERSION = '1.0';
-const SEQUENCER_DIGITS = 16;
 /** Event parsers require an address. */
 const UNKNOWN_ADDRESS = '0.0.0.0';
 
@@ -115,7 +116,7 @@ function isRemoval(name: EventName): boolean {
   return name === 'ObjectRemoved:Delete' || name === 'LifecycleExpiration:Delete';
 }
 
-function objectOf({ key, record, note, sequence }: ObjectChange, name: EventName): EventObject {
+function objectOf({ key, record, note, sequencer }: ObjectChange, name: EventName): EventObject {
   const ownVersion = record?.versionId === undefined ? undefined : versionName(record);
   const gone = note?.kind === 'removed' || note?.kind === 'expired' ? note.version : undefined;
   const versionId = isRemoval(name) ? gone : ownVersion;
@@ -124,6 +125,6 @@ function objectOf({ key, record, note, sequence }: ObjectChange, name: EventName
     key: encodeURIComponent(key).replaceAll('%20', '+').replaceAll('%2F', '/'),
     ...(kindOf(name) !== 'removed' && record !== undefined && { size: record.size, eTag: record.etag }),
     ...(versionId !== undefined && { versionId }),
-    sequencer: sequence.toString(16).toUpperCase().padStart(SEQUENCER_DIGITS, '0'),
+    sequencer,
   };
 }

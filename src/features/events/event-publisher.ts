@@ -52,6 +52,7 @@ import {
 } from './event-document.ts';
 import type { EventLog, OutgoingEvent } from './event-log.ts';
 import { deliveriesOf, NotifiedBuckets } from './event-targets.ts';
+import { sequencerOf, type Numbering } from './sequencer.ts';
 import { LEASE_RENEW_MS, type EventPosition, type LeaderLease } from '../../cluster/election/leader-lease.ts';
 import type { WebhookEvent } from '../webhooks/backlog-stream.ts';
 
@@ -73,6 +74,8 @@ export interface EventPublisherParts extends Runtime {
   readonly holds: Pick<ChangeHolds, 'noted' | 'wait'>;
   /** The sequence of the last commit that this node has received. It sends nothing. */
   readonly localSequence: () => number;
+  /** As of this node's view. */
+  readonly numbering: () => Numbering;
   readonly lease: LeaderLease;
   readonly events: EventLog;
   readonly webhooks: WebhookSink;
@@ -349,20 +352,22 @@ class Following {
     const { sequence, storedMs = this.#parts.clock.nowMs() } = message;
     const key = name.key.toString('utf8');
     const caller = decodeCaller(message.caller);
-    return { bucket, key, sequence, storedMs, caller, ...(record && { record }), ...(note && { note }) };
+    const commit = { sequence, sequencer: sequencerOf(sequence, this.#parts.numbering()), storedMs };
+    return { bucket, key, caller, ...commit, ...(record && { record }), ...(note && { note }) };
   }
 }
 
 function outgoing(change: ObjectChange): OrderedEvent[] {
   const name = eventNameOf(change);
   if (name === undefined) return [];
-  const { bucket, key, sequence, storedMs } = change;
+  const { bucket, key, sequence, sequencer, storedMs } = change;
   const orderedBy = JSON.stringify([bucket.id, key]);
   return deliveriesOf(bucket.settings, name, key).map(({ id, name: delivered, webhook }) => {
     const document = eventDocument(change, delivered, id);
     // The ids are the same from every publisher and in every attempt, so the streams drop repetitions.
     if (webhook === undefined) {
-      const messageId = digestOf([bucket.id, id, sequence]);
+      // As a number, it is the sequence that earlier releases use, unless the store has gone back.
+      const messageId = digestOf([bucket.id, id, Number.parseInt(sequencer, 16)]);
       const accountSubject = accountEventSubject(bucket, name);
       return {
         subject: eventSubject(bucket.name, name),

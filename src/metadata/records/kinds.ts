@@ -59,7 +59,10 @@ export const historyFields = fields(
     /** Records up to this revision are from before the change. */
     upTo: count,
   },
-  {},
+  {
+    /** `sinceMs` of the history that those records belong to, or zero if that was the first. */
+    earlierMs: count,
+  },
 );
 
 export type History = TypeOf<typeof historyFields>;

@@ -48,7 +48,7 @@ export async function beginHistory(
   // After a conflict, an earlier attempt or another node has recorded the same recovery.
   await log.commit({
     subject: HISTORY_SUBJECT,
-    record: encodeJson({ v: 1, id: random.bytes(ID_BYTES).toString('hex'), sinceMs, upTo }),
+    record: encodeJson({ v: 1, id: random.bytes(ID_BYTES).toString('hex'), sinceMs, upTo, earlierMs }),
     expected: last === undefined || expected === 'absent' ? 'absent' : { revision: last.sequence },
   });
 }

@@ -49,8 +49,8 @@ export class HistoryNotes {
 }
 
 function historyIn(bytes: Buffer): History {
-  const { id, sinceMs, upTo } = HISTORY.decode(bytes);
-  return { id, sinceMs, upTo };
+  const { id, sinceMs, upTo, earlierMs } = HISTORY.decode(bytes);
+  return { id, sinceMs, upTo, ...(earlierMs !== undefined && { earlierMs }) };
 }
 
 /**

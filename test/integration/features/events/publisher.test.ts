@@ -61,6 +61,7 @@ function publisher(holder: string, events = new EventLog(bus.control), overrides
     disclosures: plane.disclosures,
     holds: plane.leases.holds,
     localSequence: () => plane.localSequence,
+    numbering: () => ({ history: undefined, clusterVersion: 6 }),
     // The lease of a dead holder ends in a second instead of sixteen.
     lease: new LeaderLease({ values, clock: new TestClock({ speed: 16 }), holder }),
     events,
@@ -395,4 +396,20 @@ test('truncation that passes an idle publisher is counted, and later commits hav
   } finally {
     await running.stop();
   }
+});
+
+test('a commit that reuses the sequence of a lost one is no duplicate for the stream or a receiver', async () => {
+  const bucket = notified('recovered', ['s3:ObjectCreated:*']);
+  await plane.buckets.put(bucket, 'absent');
+  const upTo = await plane.blobs.catchUp().then(() => plane.localSequence);
+  await write(bucket.id, 'key');
+  const sequencers = [];
+  for (const history of [undefined, { id: 'second', sinceMs: clock.nowMs(), upTo, earlierMs: 0 }]) {
+    await resumePublisherAt(leaseBucket(bus.control, { clock, random: systemRandom }), nodeId(1), upTo);
+    const one = publisher('1.recovered', undefined, { numbering: () => ({ history, clusterVersion: 6 }) });
+    one.start();
+    const events = await told('s3.events.recovered.', sequencers.length + 1).finally(() => one.stop());
+    sequencers.push(events.at(-1).object.sequencer);
+  }
+  expect(sequencers[1] > sequencers[0]).toBe(true);
 });

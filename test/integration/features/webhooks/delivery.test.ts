@@ -54,6 +54,7 @@ function startPublisher(webhooks = parts.backlog) {
     disclosures: plane.disclosures,
     holds: plane.leases.holds,
     localSequence: () => plane.localSequence,
+    numbering: () => ({ history: undefined, clusterVersion: 6 }),
     lease: new LeaderLease({ values, clock, holder: `1.${random.bytes(4).toString('hex')}` }),
     events: new EventLog(connection),
     webhooks,
