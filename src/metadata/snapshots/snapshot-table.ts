@@ -14,6 +14,7 @@ import type { ObjectRecord } from '../../contracts/records.ts';
 import { assert } from '../../base/core/assert.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_RETRY_TIMEOUT_MS } from '../../base/core/limits.ts';
+import type { Clock } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { CommitOutcome, Expectation, Versioned } from '../records/commits.ts';
 import type { ViewComparison } from '../quorum/view-comparison.ts';
@@ -38,6 +39,7 @@ import {
   type Located,
   type RetainedRecord,
 } from './snapshot-lookup.ts';
+import { nextNumber } from './snapshot-numbers.ts';
 
 /** Each conflict means that another node has created a snapshot. */
 const CREATE_TRIES_MAX = 20;
@@ -60,6 +62,7 @@ export interface SnapshotParts extends TableParts {
   readonly barrier: () => Promise<unknown>;
   readonly comparison: Pick<ViewComparison, 'confirmOwnView'>;
   readonly room: Pick<MetadataCapacity, 'require'>;
+  readonly clock: Clock;
 }
 
 export class SnapshotTable {
@@ -118,15 +121,17 @@ export class SnapshotTable {
 
   /** Returns undefined after a conflict. */
   async #tryCreate(decide: Parameters<SnapshotTable['create']>[0]): Promise<CreateOutcome | undefined> {
-    const { log, read, view, barrier, delivered, room } = this.#parts;
+    const { log, read, view, barrier, delivered, room, clock } = this.#parts;
     room.require('change');
     const counter = decoded(await read(SNAPSHOT_COUNTER_SUBJECT), decodeCounter);
     // The counter may have been delivered without the snapshot that follows it in its batch.
     await barrier();
     const catalog = view.decoded.snapshots;
-    const number = Math.max(counter?.record ?? 0, catalog.highestNumber) + 1;
+    const last = Math.max(counter?.record ?? 0, catalog.highestNumber);
+    const { number, waitMs } = nextNumber(last, view.decoded.history, clock.nowMs());
     if (number > SNAPSHOT_NUMBER_MAX)
       return { kind: 'refused', reason: 'The cluster has used all snapshot numbers.' };
+    if (waitMs > 0) await clock.sleep(waitMs);
     const record = decide(number, catalog.all());
     assert(record.number === number && record.buckets.length > 0, 'a snapshot has its number and a bucket');
     const reason = limitExceededBy(record, catalog);

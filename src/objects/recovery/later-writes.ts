@@ -95,7 +95,7 @@ export async function addLaterWrites(plan: LaterWritesPlan): Promise<LaterWrites
   const { applied } = view.position;
   const relocated = await relocateRecords(plan, blobs);
   const report = await rebuildMetadata({ seals, view, nodes: EVERY_NODE, completesUploads, nowMs, base });
-  // Snapshots that were taken after the position are lost, and their numbers must not be used again.
+  // Below cluster version 6, this skips the numbers of the snapshots that were taken after the position.
   if (view.position.applied > applied) await new SnapshotLoader(view, new ViewFiller(view)).finish([]);
   const { appliedMs, overwritten } = base;
   const origin = { stream: view.stream, applied, appliedMs };

@@ -284,18 +284,18 @@ class MetadataRebuild {
     const originals = await this.#keepOriginals();
     const deleted = await this.#restoreBuckets();
     await this.#restoreWrites();
-    const takenMs = copy?.summary.takenMs ?? 0;
-    await this.#copied?.snapshots.keepDeletedBuckets(deleted, new Date(takenMs).toISOString());
+    const created = new Date(copy?.summary.takenMs ?? 0).toISOString();
+    await this.#copied?.snapshots.keepDeletedBuckets(deleted, created, this.#plan.nowMs);
     const replayed = stream && (await this.#replayStream(stream));
     return { ...(await this.#report()), ...(replayed && { replayed }), ...originals };
   }
 
   async #keepOriginals(): Promise<Pick<RebuildReport, 'originals'>> {
-    const { view, seals, copy, goesBack } = this.#plan;
+    const { view, seals, copy, goesBack, nowMs } = this.#plan;
     if (goesBack !== true || copy === undefined || this.#copied === undefined) return {};
     const originals = await keepReplacedObjects({
       ...{ view, copy, filler: this.#filler, blobs: this.#blobs, loader: this.#copied },
-      ...{ replay: this.#replay, groups: seals.groups(), laterWrites: this.#laterWrites },
+      ...{ replay: this.#replay, groups: seals.groups(), laterWrites: this.#laterWrites, nowMs },
     });
     return { originals };
   }

@@ -20,6 +20,7 @@ import type { StreamReplay } from './stream-replay.ts';
 
 interface Parts extends Omit<CopyParts, 'asked'> {
   readonly loader: BackupLoader;
+  readonly nowMs: number;
   readonly replay: StreamReplay | undefined;
   readonly groups: Iterable<readonly FoundEmbeddedRecord[]>;
   /** The writes of a group that the backup does not know, and that the rebuild will consider. */
@@ -57,7 +58,7 @@ export async function keepReplacedObjects(parts: Parts): Promise<KeptOriginals> 
   if (missingSupport(members) !== undefined) return { snapshots, versions };
   const created = new Date(copy.summary.takenMs).toISOString();
   for (const { record } of view.decoded.buckets.list())
-    if (bucketIds.has(record.id)) snapshots.add(await loader.snapshots.take(record, created));
+    if (bucketIds.has(record.id)) snapshots.add(await loader.snapshots.take(record, created, parts.nowMs));
   return { snapshots, versions };
 }
 

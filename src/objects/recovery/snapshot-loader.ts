@@ -6,11 +6,13 @@
 // Invariant: a snapshot shows what it showed in the backup. An object whose shards are gone is marked as
 // lost, so that reading it fails. Without the mark, the snapshot would show no object or a later one.
 
+import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { SNAPSHOT_NUMBER_MAX, snapshotBucketName } from '../../contracts/snapshots.ts';
 import { LOST_MARK } from '../../metadata/rows/retained-rows.ts';
 import { decodeCounter, encodeCounter, encodeSnapshot } from '../../metadata/records/snapshot-codec.ts';
 import { liveNumbers, retainedAt } from '../../metadata/snapshots/snapshot-lookup.ts';
+import { numberFloorAt } from '../../metadata/snapshots/snapshot-numbers.ts';
 import {
   parseSubject,
   retainedSubject,
@@ -22,8 +24,8 @@ import type { ViewFiller } from './view-filler.ts';
 import type { ObjectAddress } from '../../metadata/tables/object-table.ts';
 
 /**
- * Snapshots that were taken after the backup are lost, and clients may still use their bucket names. New
- * snapshots skip this many numbers, so that such a name does not show other data.
+ * Below cluster version 6, a node of an earlier release may take the next snapshot. It knows nothing of
+ * snapshot-numbers.ts, so the counter skips this many numbers, which lost snapshots may have had.
  */
 const SKIPPED_NUMBERS = 100_000;
 
@@ -67,13 +69,16 @@ export class SnapshotLoader {
         await this.markLost({ bucketId, number, key });
     }
     const last = this.#lastNumber();
-    if (last !== undefined) await this.#setCounter(last + SKIPPED_NUMBERS);
+    if (last !== undefined && this.#view.decoded.clusterVersion < VERSION_6)
+      await this.#setCounter(last + SKIPPED_NUMBERS);
     await this.#filler.flush();
   }
 
   /** Takes a snapshot of a bucket as the view has it now. Returns the bucket name under which it is read. */
-  async take({ id, name, account }: BucketRecord, created: string): Promise<string> {
-    const number = await this.#setCounter((this.#lastNumber() ?? SKIPPED_NUMBERS) + 1);
+  async take({ id, name, account }: BucketRecord, created: string, nowMs: number): Promise<string> {
+    const number = await this.#setCounter(
+      Math.max(this.#lastNumber() ?? SKIPPED_NUMBERS, numberFloorAt(nowMs)) + 1,
+    );
     const record = { v: 1, number, account, created, buckets: [{ id, name, account }] } as const;
     await this.#filler.put(snapshotSubject(number), encodeSnapshot(record));
     await this.#filler.flush();
@@ -86,10 +91,11 @@ export class SnapshotLoader {
    * their shards, such as a fork that took the bucket's name and that the rebuild cannot see. As live records
    * without a bucket they could be neither read nor released.
    */
-  async keepDeletedBuckets(buckets: readonly BucketRecord[], created: string): Promise<void> {
+  async keepDeletedBuckets(buckets: readonly BucketRecord[], created: string, nowMs: number): Promise<void> {
     if (buckets.length === 0) return;
     for (const bucket of buckets)
-      if (this.#view.usage(bucket.id).objects > 0) this.#created.push(await this.take(bucket, created));
+      if (this.#view.usage(bucket.id).objects > 0)
+        this.#created.push(await this.take(bucket, created, nowMs));
     await this.#removeLiveRecords(new Set(buckets.map(({ id }) => id)));
     await this.#filler.flush();
   }

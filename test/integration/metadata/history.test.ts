@@ -7,6 +7,7 @@ import { PredastoreError } from '../../../src/base/core/errors.ts';
 import { askStream } from '../../../src/cluster/node-recovery/recovery-peers.ts';
 import { HISTORY } from '../../../src/metadata/records/kinds.ts';
 import { RECOVERY } from '../../../src/metadata/recovery/provisional-recovery.ts';
+import { numberFloorAt } from '../../../src/metadata/snapshots/snapshot-numbers.ts';
 import { VERSION_SUBJECT } from '../../../src/metadata/subjects.ts';
 import { HISTORY_SUBJECT } from '../../../src/metadata/view/history-notes.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';
@@ -103,7 +104,17 @@ test('a restore that is interrupted after its notes counts as no stream, and is 
 test('the time of a history exceeds that of the last one, which a wrong clock has dated', async () => {
   const sinceMs = Date.now() + 1e10;
   await store(HISTORY_SUBJECT, { id: 'earlier', sinceMs, upTo: 1 });
-  expect((await restore()).sinceMs).toBe(sinceMs + 1);
+  expect(await restore()).toMatchObject({ sinceMs: sinceMs + 1, earlierMs: sinceMs });
+});
+
+test('snapshot numbers continue from the time of a change of history', async () => {
+  const buckets = [{ id: 'b', name: 'photos', account: '1' }];
+  const recordOf = (number) => ({ v: 1, number, account: '1', created: new Date().toISOString(), buckets });
+  const take = async () => (await opened.plane.snapshots.create(recordOf)).record.number;
+  expect(await take()).toBe(1);
+  const floor = numberFloorAt((await restore()).sinceMs);
+  expect([await take(), await take()]).toEqual([floor + 1, floor + 2]);
+  expect(numberFloorAt((await restore()).sinceMs)).toBeGreaterThanOrEqual(floor + 2);
 });
 
 test('the stored form keeps opening', () => {
@@ -112,5 +123,6 @@ test('the stored form keeps opening', () => {
     id: '5f0c9a7e31d24b68a0c4e9f1b7d35a82',
     sinceMs: 1_796_025_600_000,
     upTo: 812,
+    earlierMs: 0,
   });
 });

@@ -87,7 +87,7 @@ async function backUp() {
 }
 
 const rebuild = (copy) =>
-  rebuildMetadata({ seals, view, nodes: new Set(NODES), completesUploads: false, copy });
+  rebuildMetadata({ seals, view, nodes: new Set(NODES), completesUploads: false, copy, nowMs });
 
 function recordIn(number, key) {
   if (number === 'live') {
