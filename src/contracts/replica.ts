@@ -6,6 +6,8 @@ export const BUCKET_ID_HEADER = 'x-predastore-bucket-id';
 export const BUCKET_CREATED_HEADER = 'x-predastore-bucket-created';
 /** Changes with the history of the metadata: after a recovery, the site may lack replicas. */
 export const METADATA_EPOCH_HEADER = 'x-predastore-metadata-epoch';
+/** The value of that header in a store that has never gone back. */
+export const FIRST_EPOCH = 'first';
 /** The longest list of buckets that a replica carries. */
 export const REPLICA_SOURCES_MAX = 8;
 

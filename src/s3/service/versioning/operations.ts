@@ -5,6 +5,7 @@ import type { BucketRecord } from '../../../contracts/records.ts';
 import {
   BUCKET_CREATED_HEADER,
   BUCKET_ID_HEADER,
+  FIRST_EPOCH,
   METADATA_EPOCH_HEADER,
 } from '../../../contracts/replica.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
@@ -40,7 +41,7 @@ export const versioningOperations = (parts: ServiceParts) => ({
       headers: {
         [BUCKET_ID_HEADER]: id,
         [BUCKET_CREATED_HEADER]: created,
-        [METADATA_EPOCH_HEADER]: parts.sessions.metadataEpoch || 'first',
+        [METADATA_EPOCH_HEADER]: parts.sessions.metadataEpoch || FIRST_EPOCH,
       },
     };
   }),

@@ -1,12 +1,12 @@
 // Whenever an import from a source at rest exits with 0, both stores are equal, apart from what it lists.
 //
-// Each seed draws changes at the source, errors, interruptions and growth of this cluster, between and during
-// the runs. FUZZ_SEED is the first seed, and IMPORT_HISTORIES their number.
+// Each seed draws changes at the source, errors, interruptions, and growth and recoveries of this cluster,
+// between and during the runs. FUZZ_SEED is the first seed, and IMPORT_HISTORIES their number.
 
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { operationNames } from '../../../../src/contracts/operations.ts';
@@ -48,6 +48,8 @@ let fixture;
 let folder;
 let stores;
 let source;
+let metadata;
+let sessions;
 
 beforeAll(async () => {
   nats = await startNats();
@@ -55,9 +57,11 @@ beforeAll(async () => {
 afterAll(() => nats.stop());
 beforeEach(async () => {
   fixture = new BusFixture(nats.urls);
-  const { objects, multipart, metadata } = new ObjectBench();
+  const stored = new ObjectBench();
+  const { objects, multipart } = stored;
+  [metadata, sessions] = [stored.metadata, { metadataEpoch: '' }];
   const buckets = createBucketStore({ metadata, clock: systemClock, random: systemRandom });
-  const bench = new ServiceBench({ objects, multipart, buckets });
+  const bench = new ServiceBench({ objects, multipart, buckets, sessions });
   await fixture.node(1, { operations: operationNames.map((name) => serve(name, bench.table[name])) });
   folder = await mkdtemp(join(tmpdir(), 'import-'));
   await writeFile(join(folder, 'go.toml'), CONFIG, { mode: 0o600 });
@@ -74,6 +78,19 @@ afterEach(async () => {
 });
 
 const storeOf = (name) => stores.get(source.buckets.get(name).account);
+
+/** Returns a function that takes this cluster back to the present. The bench never deletes shards. */
+function backUp() {
+  const tables = [metadata.held, metadata.archive, metadata.heldBuckets];
+  const copies = tables.map((table) => [...table]);
+  return () => {
+    for (const [at, table] of tables.entries()) {
+      table.clear();
+      for (const [name, record] of copies[at]) table.set(name, record);
+    }
+    sessions.metadataEpoch += 'x';
+  };
+}
 
 function addBucket(chance) {
   const name = `bucket-${source.buckets.size}`;
@@ -215,6 +232,15 @@ async function expectEqual(ran, flags) {
   expect(surplus).toBe(ran.LeftHere + (ran.OnlyHere ?? 0));
 }
 
+/** Returns the newest backup. A restore also undoes the deletions of settings. */
+function backUpOrRestore(chance, backup, deletedHere) {
+  if (backup === undefined || chance.chance(0.75))
+    return chance.chance(0.4) ? { restore: backUp(), deletedHere: [...deletedHere] } : backup;
+  backup.restore();
+  deletedHere.splice(0, Infinity, ...backup.deletedHere);
+  return backup;
+}
+
 function drawFlags(chance) {
   return [
     ...(chance.chance(0.7) ? ['--delete'] : []),
@@ -242,9 +268,12 @@ test.each(SEEDS)('the history of seed %i', async (seed) => {
   const spellings = [nats.urls[0], nats.urls[0].replace('nats://', ''), `${nats.urls[0]}/`];
   let servers = spellings.slice(0, 1);
   const deletedHere = [];
+  const recoveries = chance.fork('recoveries');
+  let backup;
   for (let round = 0; round < ROUNDS; round += 1) {
     for (let count = chance.integer(1, 4); count > 0; count -= 1) changeSource(chance);
     if (chance.chance(0.25)) servers = spellings.slice(chance.integer(0, 1), chance.integer(2, 3));
+    backup = backUpOrRestore(recoveries, backup, deletedHere);
     const flags = drawFlags(chance);
     const counts = disturb(chance);
     const ran = await run(servers, flags);
@@ -257,4 +286,68 @@ test.each(SEEDS)('the history of seed %i', async (seed) => {
     }
   }
   await expectCompletion(servers);
+});
+
+describe('after a recovery of this cluster', () => {
+  const Bucket = 'bucket-0';
+  const again = (...flags) => run(nats.urls, ['--delete', ...flags]);
+  const settingsHere = () => Promise.all(Object.keys(SETTINGS).map((name) => settingHere(Bucket, name)));
+  let restore;
+  let atSource;
+
+  beforeEach(async () => {
+    source = await new SourceModel(true, 5000).start();
+    addBucket({ chance: () => false });
+    atSource = source.buckets.get(Bucket);
+    expect(await again()).toMatchObject({ code: 0 });
+    restore = backUp();
+  });
+
+  test('the settings that the source has removed since the backup are removed again', async () => {
+    atSource.settings = {};
+    expect(await again()).toMatchObject({ code: 0 });
+    for (const _time of ['once', 'twice']) {
+      restore();
+      expect(await again()).toMatchObject({ code: 0, left: [] });
+      expect(await settingsHere()).toEqual([undefined, undefined]);
+    }
+  });
+
+  test('no object is copied under a policy that has returned, even with --objects-only', async () => {
+    atSource.settings = {};
+    await again();
+    restore();
+    source.write(Bucket, 'salaries', 'aaaa', 'text/x-a');
+    expect(await again('--objects-only')).toMatchObject({ code: 1 });
+    expect(await storeOf(Bucket).headObject({ Bucket, Key: 'salaries' }).catch(absent)).toBeUndefined();
+  });
+
+  test.each([
+    ['--accept', `${Bucket}:policy`],
+    ['--overwrite', '--quiet'],
+  ])('a public policy that no import wrote is listed, until %s settles it', async (...flags) => {
+    const Policy = atSource.settings.policy.replace('/*', '/own/*');
+    await storeOf(Bucket).putBucketPolicy({ Bucket, Policy });
+    backUp()();
+    delete atSource.settings.policy;
+    expect(await again()).toMatchObject({ code: 1, left: [{ Setting: 'policy' }] });
+    expect(await again(...flags)).toMatchObject({ code: 0 });
+    expect(await settingHere(Bucket, 'policy')).toEqual(flags[0] === '--accept' ? { Policy } : undefined);
+  });
+
+  test('a setting that is missing is listed, and not written, because a user may have deleted it', async () => {
+    await storeOf(Bucket).deleteBucketPolicy({ Bucket });
+    backUp()();
+    expect(await again()).toMatchObject({ code: 1, left: [{ Accept: `${Bucket}:policy` }] });
+    expect(await settingHere(Bucket, 'policy')).toBeUndefined();
+  });
+
+  test('an earlier copy with the same bytes gets the properties of the source again', async () => {
+    source.write(Bucket, 'map', 'aaaa', 'text/x-b');
+    await again();
+    restore();
+    const ran = await again();
+    expect(ran).toMatchObject({ code: 0 });
+    await expectEqual(ran, ['--delete']);
+  });
 });

@@ -12,6 +12,8 @@
 //      lifecycle rules. They would lose versions, or allow or delete more than the source does.
 //   6. Access is withdrawn before objects are copied, and granted afterwards. If a withdrawal fails or is
 //      skipped, the objects are not copied.
+//   7. After this cluster has gone back, no difference counts as a user's decision. An earlier copy is
+//      replaced, and any other difference is listed.
 
 import { isDeepStrictEqual } from 'node:util';
 import { isS3Error } from '../../../../contracts/s3-errors.ts';
@@ -61,6 +63,8 @@ export interface ObjectsHere {
 const BLOCK = 'public-access-block';
 const AWAITS_OBJECTS = 'its rules could delete data, so they wait until all objects are copied';
 const SET_HERE = 'it was set or deleted here, and differs; change it here, or pass --overwrite';
+const RECOVERED =
+  "it differs from the source's, and a recovery of this cluster may have undone a change; change it here, or pass --overwrite";
 const PUBLIC_HERE =
   "the policy that was set here makes the bucket PUBLIC, and is not based on the source's current one; change it here";
 const ONLY_HERE = 'objects that exist only here; --overwrite applies them to those too';
@@ -90,6 +94,7 @@ export class BucketSettings {
   /** Throws if the objects must not be copied. */
   async copyBeforeObjects(): Promise<void> {
     for (const [name, setting] of Object.entries(SETTINGS)) {
+      await this.#copies.recognize(name, setting);
       if (!this.#isSkipped(name) || setting.whenSkipped !== undefined)
         await this.#reporting(name, () => this.#read(name, setting));
     }
@@ -108,8 +113,10 @@ export class BucketSettings {
   /** For a run that copies no settings. Throws if the policy that an earlier run copied allows too much. */
   static async requireCurrentPolicy(parts: SettingsParts, store: Store, bucket: string): Promise<void> {
     const settings = new BucketSettings({ ...parts, skipped: Object.keys(SETTINGS) }, store, bucket);
+    const deciding = Object.entries(SETTINGS).filter(([, one]) => decidesGrants(one));
+    for (const [name, setting] of deciding) await settings.#copies.recognize(name, setting);
     if (!settings.#copies.wasCopied('policy')) return;
-    for (const [name, setting] of Object.entries(SETTINGS).filter(([, one]) => decidesGrants(one))) {
+    for (const [name, setting] of deciding) {
       await settings.#reporting(name, () => settings.#read(name, setting));
       await settings.#withdraw(name, setting);
     }
@@ -270,7 +277,8 @@ export class BucketSettings {
     const missingBlock = await this.#missingBlock();
     if (missingBlock === undefined && this.#isCurrent('policy', here, known)) return;
     if (digestOf(here) === known?.here) return this.#fail('policy', OUTDATED);
-    if (!(await this.#isPublic())) return;
+    const isListed = this.#copies.predatesRecovery(known) && !this.#isSkipped('policy');
+    if (isListed || !(await this.#isPublic())) return;
     const state = [wanted?.document, missingBlock].join('');
     const subject = { Bucket: this.#bucket, Setting: 'policy' };
     await this.#parts.items.list({ subject, item: 'policy', state }, PUBLIC_HERE);
@@ -284,6 +292,7 @@ export class BucketSettings {
 
   /** Keeps what a user set or deleted here. That is no failure if they replaced the import's result. */
   async #keep(wanted: Wanted, known: Known): Promise<void> {
+    if (this.#copies.predatesRecovery(known)) return this.#leave(wanted.name, RECOVERED);
     if (isFrom(wanted, known) || isEmpty(wanted)) {
       this.#parts.report.addKeptSetting(this.#bucket, wanted.name);
       return;

@@ -97,8 +97,13 @@ async function stateOf(
   const here = await local.find(nameOf(version, id));
   const fits = here?.isMarker === version.isMarker && here.sizeBytes === version.sizeBytes;
   if (!fits || !isNull) return { id, here, known, isCopied: fits };
-  const isCopied = known?.localEtag === here.etag ? isKnown : here.timeMs === version.timeMs;
+  const isCopied = describes(journal, known, here) ? isKnown : here.timeMs === version.timeMs;
   return { id, here, known, isCopied };
+}
+
+/** After a recovery, the version here may be an earlier copy that has only the same bytes. */
+function describes(journal: Journal, known: CopiedVersion | undefined, here: Local): boolean {
+  return known?.localEtag === here.etag && !journal.predatesRecovery(known);
 }
 
 function hasDroppedChecksum({ known }: State): boolean {

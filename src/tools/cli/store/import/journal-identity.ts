@@ -1,5 +1,5 @@
 // Ties a journal to its source and to the buckets here, so that a later run finds it after the addresses of
-// this cluster have changed.
+// this cluster have changed. Also asks the cluster whether it has gone back since.
 //
 // A client cannot read the id of a cluster, so a bucket is identified by its name and the time of its
 // creation. These are plain files, because another import may have the journal open.
@@ -8,11 +8,18 @@ import { hash } from 'node:crypto';
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { ifExists } from '../../../../base/platform/if-exists.ts';
+import { systemRandom } from '../../../../base/platform/random.ts';
+import { FIRST_EPOCH, METADATA_EPOCH_HEADER } from '../../../../contracts/replica.ts';
+import { s3ErrorOf } from '../../../../contracts/s3-error-of.ts';
+import type { CallContext } from '../../../../net/bus/rpc/operation.ts';
+import type { Client } from '../../../../net/client/client.ts';
 import type { Environment } from '../../../../net/client/environment.ts';
 import { journalDirectories, journalDirectory } from '../journal-directory.ts';
+import { retrying } from './failures.ts';
 import type { ImportOptions } from './import-options.ts';
 import type { Journal } from './journal.ts';
 import type { PlannedBucket } from './plan-buckets.ts';
+import { absentSetting } from './target.ts';
 
 /** It has one file for each bucket, with the result of `identityOf`. */
 const FOLDER = 'destinations';
@@ -64,6 +71,21 @@ export async function noteDestination(
   // No bucket has a name that begins with a dot.
   await writeFile(join(folder, `.${bucket}`), identityOf(source, created), { flush: true });
   await rename(join(folder, `.${bucket}`), join(folder, bucket));
+}
+
+/** The id of this cluster's history. Undefined if it has never gone back, or if the caller may not ask. */
+export async function historyOf(
+  client: Client,
+  caller: Pick<CallContext, 'accountId' | 'principalArn'>,
+  Bucket: string,
+): Promise<string | undefined> {
+  const context = { requestId: systemRandom.bytes(8).toString('hex').toUpperCase(), ...caller };
+  const ask = () =>
+    client.call('GetBucketVersioning', { Bucket }, { context, canRepeat: true }).catch((error: unknown) => {
+      throw s3ErrorOf(error);
+    });
+  const epoch = (await retrying(ask).catch(absentSetting))?.headers[METADATA_EPOCH_HEADER];
+  return epoch === FIRST_EPOCH ? undefined : epoch;
 }
 
 /** The first directory wins a tie. Undefined if none has any of the buckets. */

@@ -5,6 +5,7 @@
 //   1. An entry says what an earlier run has read, and never that the source still has it.
 //   2. Losing some or all entries loses no data: the import then compares the objects again, and reports
 //      those that differ or exist only here, instead of replacing or deleting them.
+//   3. An entry says what this cluster holds only as long as that has not gone back (`predatesRecovery`).
 
 import { createHash } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
@@ -16,12 +17,17 @@ import { settled } from '../../../../base/platform/task.ts';
 import type { MethodOutput } from '../../../../net/client/index.ts';
 import { uniquePartOf } from './version-ids.ts';
 
+interface Entry {
+  /** The id of this cluster's history when the entry was written. Absent if it had never gone back. */
+  readonly history?: string | undefined;
+}
+
 /** An object that was copied from the source. */
-export interface Copied {
+export interface Copied extends Entry {
   readonly sizeBytes: number;
   /** The ETag in the source's listing. */
   readonly etag: string;
-  readonly modifiedMs?: number;
+  readonly modifiedMs?: number | undefined;
   /** The MD5 of the bytes that were sent, in hex. */
   readonly md5: string;
   /**
@@ -35,7 +41,7 @@ export interface Copied {
 }
 
 /** A version or delete marker that was copied. `etag` and `timeMs` are those in the source's listing. */
-export interface CopiedVersion {
+export interface CopiedVersion extends Entry {
   /** The id here. */
   readonly id: string;
   readonly etag: string;
@@ -59,11 +65,13 @@ export interface Vanished {
 }
 
 /** Digests of a bucket setting on both sides, after the import wrote it. */
-interface CopiedSetting {
+interface CopiedSetting extends Entry {
   readonly source: string;
   readonly here: string;
   /** False if this cluster refused it. */
   readonly isComplete: boolean;
+  /** What `here` was after earlier writes, the newest first. A recovery may bring these back. */
+  readonly earlier?: readonly string[];
 }
 
 interface Upload {
@@ -102,6 +110,7 @@ export class Journal {
   /** Incremented by every import. */
   readonly #run: number;
   #hasFailures = false;
+  #history: string | undefined;
   readonly #unwritten: (() => Promise<unknown>)[] = [];
   #writing: Promise<unknown> = Promise.resolve();
   #timer: ReturnType<typeof systemClock.after> | undefined;
@@ -135,15 +144,28 @@ export class Journal {
     return journal;
   }
 
+  /** Names the current history of this cluster. Undefined if it has never gone back, or does not say. */
+  follow(history: string | undefined): void {
+    this.#history = history;
+  }
+
+  /** Whether this cluster has gone back since the entry was written, and may hold an earlier copy. */
+  predatesRecovery(entry: Entry | undefined): boolean {
+    return entry !== undefined && this.#history !== undefined && entry.history !== this.#history;
+  }
+
+  /** After a recovery, the object here may be an earlier copy that has only the same bytes. */
   get(bucket: string, key: string): Copied | undefined {
-    return this.#objects.get(nameOf(bucket, key));
+    const copied = this.#objects.get(nameOf(bucket, key));
+    return copied && this.predatesRecovery(copied)
+      ? { ...copied, modifiedMs: undefined, properties: '' }
+      : copied;
   }
 
   /** Records a copied object. Entries are written in batches in the background. */
   async note(bucket: string, key: string, copied: Copied): Promise<void> {
-    await this.#inBackground(() =>
-      this.#objects.put(nameOf(bucket, key), { ...copied, listedPass: this.#run }),
-    );
+    const entry = { ...copied, listedPass: this.#run, history: this.#history };
+    await this.#inBackground(() => this.#objects.put(nameOf(bucket, key), entry));
   }
 
   /** `name`: the id of the version here, or `null`. */
@@ -153,7 +175,7 @@ export class Journal {
 
   async noteVersion(bucket: string, key: string, name: string, copied: CopiedVersion): Promise<void> {
     // The `null` version is the object that was copied while the bucket had no versions.
-    const entry = { ...copied, listedPass: this.#run };
+    const entry = { ...copied, listedPass: this.#run, history: this.#history };
     await this.#inBackground(() =>
       Promise.all([
         name === NULL_VERSION ? this.#objects.remove(nameOf(bucket, key)) : undefined,
@@ -238,7 +260,9 @@ export class Journal {
 
   noteSetting(bucket: string, name: string, copied: CopiedSetting | undefined): Promise<unknown> {
     const row = nameOf(bucket, name);
-    return copied === undefined ? this.#settings.remove(row) : this.#settings.put(row, copied);
+    return copied === undefined
+      ? this.#settings.remove(row)
+      : this.#settings.put(row, { ...copied, history: this.#history });
   }
 
   /** Call it for a new bucket, which lacks the settings that earlier runs wrote. */

@@ -22,7 +22,7 @@ import { importBucket, type ImportParts } from './import-bucket.ts';
 import { openSource, parseImport, type ImportOptions } from './import-options.ts';
 import { ImportReport } from './import-report.ts';
 import { Journal } from './journal.ts';
-import { findJournal, noteDestination } from './journal-identity.ts';
+import { findJournal, historyOf, noteDestination } from './journal-identity.ts';
 import { ListedItems } from './listed-items.ts';
 import { creationOf, noteMinioBucket } from './minio-buckets.ts';
 import { otherBuckets, planBuckets, type Owned, type PlannedBucket } from './plan-buckets.ts';
@@ -56,7 +56,8 @@ export async function runImport({
     journal = await Journal.open(await findJournal(options, destination, environment));
     const { origin } = options.endpoint;
     output.log(`${buckets.length} buckets from ${origin}; what is copied is noted in ${journal.directory}`);
-    return await copyAll(buckets, stores, { source, options, output, journal, environment, target });
+    const { client } = connected;
+    return await copyAll(buckets, stores, { client, source, options, output, journal, environment, target });
   } catch (error) {
     stopIfFatal(error);
     if (error instanceof SourceError && !error.retryable) {
@@ -73,6 +74,7 @@ export async function runImport({
 }
 
 interface Around {
+  readonly client: ConnectedClient['client'];
   readonly source: S3Source;
   readonly options: ImportOptions;
   readonly output: Output;
@@ -84,7 +86,7 @@ interface Around {
 async function copyAll(
   buckets: readonly PlannedBucket[],
   storeOf: (bucket: Owned) => Store,
-  { source, options, output, journal, environment, target }: Around,
+  { client, source, options, output, journal, environment, target }: Around,
 ): Promise<number> {
   const { isImmutable, atOnce } = options;
   const report = await ImportReport.open(output, join(journal.directory, 'not-copied.jsonl'));
@@ -105,8 +107,13 @@ async function copyAll(
     objectsOnly: options['objects-only'] === true,
     rechecksTags: options['recheck-tags'] === true,
     skipped: options.skip ?? [],
-    onOpened: async (name: string) =>
-      noteDestination(journal, options.endpoint, name, await creationOf(storeOf(ownerOf(name)), name)),
+    onOpened: async (name: string) => {
+      const owner = ownerOf(name);
+      await noteDestination(journal, options.endpoint, name, await creationOf(storeOf(owner), name));
+      const [accountId, { principalArn }] = [owner.account ?? target.accountId, target];
+      const caller = { ...(accountId && { accountId }), ...(principalArn && { principalArn }) };
+      journal.follow(await historyOf(client, caller, name));
+    },
     onOnlyCopies: async (name: string) => {
       const owner = ownerOf(name);
       const created = source.isMinio ? await creationOf(storeOf(owner), name) : undefined;

@@ -27,6 +27,8 @@ export type Known = ReturnType<Journal['setting']>;
 /** In the journal, the source of a value that is no copy of the source's document. */
 export const INTERIM = 'interim';
 
+const EARLIER_VALUES_MAX = 100;
+
 interface Parts {
   readonly journal: Journal;
   readonly overwrites: boolean;
@@ -52,6 +54,22 @@ export class SettingCopies {
     return hasValue(this.known(name)) || hasValue(this.known(attemptOf(name)));
   }
 
+  /** Whether a difference from the journal may be the result of a recovery, and not of a user's decision. */
+  predatesRecovery(known: Known): boolean {
+    return this.#parts.journal.predatesRecovery(known);
+  }
+
+  /**
+   * After a recovery, takes a value that an earlier run wrote for the import's own again. A missing setting
+   * is never recognized, because a user may have deleted it.
+   */
+  async recognize(name: string, setting: Setting): Promise<void> {
+    const known = this.known(name);
+    if (known?.earlier === undefined || !this.predatesRecovery(known)) return;
+    const here = digestOf(await this.get(setting));
+    if (known.earlier.includes(here)) await this.#noteCopy(name, { source: INTERIM, here, isComplete: true });
+  }
+
   async get(setting: Setting): Promise<unknown> {
     return setting.get?.(this.#store, this.bucket).catch(absent);
   }
@@ -59,9 +77,8 @@ export class SettingCopies {
   mayReplace({ setting, value, leftOut }: Wanted, here: unknown, known: Known): boolean {
     if (digestOf(here) === known?.here || isDeepStrictEqual(here, value)) return true;
     if (wasNeverSet(setting, here, known)) return true;
-    return (
-      this.#parts.overwrites && value !== undefined && leftOut === undefined && known?.isComplete !== false
-    );
+    const mayChange = value !== undefined || this.predatesRecovery(known);
+    return this.#parts.overwrites && mayChange && leftOut === undefined && known?.isComplete !== false;
   }
 
   /** Call `note` afterwards. */
@@ -75,7 +92,7 @@ export class SettingCopies {
   }
 
   async note({ name, setting, sources }: Wanted, isComplete: boolean): Promise<void> {
-    await this.#record(name, { source: sources[0], here: digestOf(await this.get(setting)), isComplete });
+    await this.#noteCopy(name, { source: sources[0], here: digestOf(await this.get(setting)), isComplete });
     await this.#record(attemptOf(name), undefined);
   }
 
@@ -83,8 +100,19 @@ export class SettingCopies {
   async settle(name: string, setting: Setting): Promise<void> {
     const attempt = this.known(attemptOf(name));
     if (attempt === undefined) return;
-    if (digestOf(await this.get(setting)) === attempt.here) await this.#record(name, attempt);
+    if (digestOf(await this.get(setting)) === attempt.here) await this.#noteCopy(name, attempt);
     await this.#record(attemptOf(name), undefined);
+  }
+
+  #noteCopy(name: string, copy: NonNullable<Known>): Promise<unknown> {
+    const { here = copy.here, earlier: before = [] } = this.known(name) ?? {};
+    const all = [...new Set([here, ...before])].filter(
+      (one) => one !== copy.here && one !== digestOf(undefined),
+    );
+    return this.#record(name, {
+      ...copy,
+      ...(all.length > 0 && { earlier: all.slice(0, EARLIER_VALUES_MAX) }),
+    });
   }
 
   #record(name: string, copy: Known): Promise<unknown> {
