@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { S3 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { Machines } from '../../support/machines.ts';
+import { followRemedy } from '../../support/remedies.ts';
 import { until } from '../../support/until.ts';
 import { WebhookReceiver } from '../../support/webhook-receiver.ts';
 
@@ -137,7 +138,10 @@ test('the other site refills this one meanwhile', async () => {
 test('what has waited arrives once the operator allows it, except at the removed destinations', async () => {
   await atEdge.deleteBucketReplication({ Bucket: 'removed' });
   await edge.json('webhook', 'remove', 'removed');
-  await edge.json('replication', 'resume');
+  await followRemedy(edge, 'status', 'that you do not want, and run', async ({ run }) => {
+    await run('predastore recovery status');
+    await run('predastore replication resume');
+  });
   await until(async () => (await caughtUp(edge)).code === 0, WAIT_MS);
   expect([await keysAt(atCentre, 'removed'), await keysAt(atCentre, 'wanted')]).toEqual([
     [],
@@ -145,7 +149,9 @@ test('what has waited arrives once the operator allows it, except at the removed
   ]);
   expect(await namedInReport()).not.toHaveProperty('replication');
   expect(eventsAt('wanted')).not.toContain('new');
-  await edge.json('recovery', 'accept', '--yes');
+  await followRemedy(edge, 'status', 'or confirm its address with', ({ run }) =>
+    run('predastore webhook set', { values: { NAME: 'wanted', URL: receivers.wanted.url } }),
+  );
   await until(async () => eventsAt('wanted').includes('new'), WAIT_MS);
   expect(eventsAt('removed')).toEqual([]);
 });
