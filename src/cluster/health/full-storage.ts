@@ -14,12 +14,14 @@ import type { NodeObservation } from './shard-state.ts';
 type Status = NonNullable<NodeObservation['status']>;
 
 const TRUNCATE = 'Start the nodes that are down, so that the cluster can truncate the stream';
+const IF_LOST =
+  'If a node is permanently lost, run "predastore node retire ID --force", or join another machine with "predastore token add".';
 const METADATA_REMEDIES: Readonly<Record<string, string>> = {
   disk: 'Free space on the disks that hold the metadata.',
-  server: `${TRUNCATE}, or raise the file store limit of the NATS servers ([nats] max_file_store_bytes) and restart them.`,
-  memory: `${TRUNCATE}, or add memory to the smallest metadata member.`,
-  account: `${TRUNCATE}, or raise the storage limit of its NATS account.`,
-  stream: `${TRUNCATE}, or raise the size limit of the stream.`,
+  server: `${TRUNCATE}, or raise the file store limit of the NATS servers ([nats] max_file_store_bytes) and restart them. ${IF_LOST}`,
+  memory: `${TRUNCATE}, or add memory to the smallest metadata member. ${IF_LOST}`,
+  account: `${TRUNCATE}, or raise the storage limit of its NATS account. ${IF_LOST}`,
+  stream: `${TRUNCATE}, or raise the size limit of the stream. ${IF_LOST}`,
 };
 const ADD_DISK = 'For more room, add a disk with "predastore disk add PATH --node ID".';
 /** For the nodes of releases up to 0.6.0, which do not report their watermark. */
@@ -29,7 +31,7 @@ const finding = declareFindings({
   'metadata-full': {
     severity: 'critical',
     meaning: 'The metadata storage is full.',
-    remedy: 'Check the free space and the storage limits of the NATS servers.',
+    remedy: `Start the nodes that are down, and check the free space and the storage limits of the NATS servers. ${IF_LOST}`,
     check: 'disks',
   },
   'storage-full': {

@@ -4,6 +4,9 @@
 import { counted } from './phrases.ts';
 import type { NodeObservation } from './shard-state.ts';
 
+/** Begins the summary, also in earlier releases. `node retire` compares it. */
+export const MAY_BE_UNREADABLE = 'Unavailable: some objects may be unreadable';
+
 /** `tolerated` is the number of nodes that may fail while nothing is missing. */
 export function shardOutageOf(
   holders: readonly NodeObservation[],
@@ -14,13 +17,13 @@ export function shardOutageOf(
   const down = holders.length - statuses.length + unreachable;
   if (down > tolerated) {
     const away = `${counted(down, 'node')} ${unreachable === 0 ? 'down' : 'down or unreachable'}`;
-    return `Unavailable: some objects may be unreadable with ${away}.`;
+    return `${MAY_BE_UNREADABLE} with ${away}.`;
   }
   if (statuses.some((one) => (one.lost_objects ?? one.unavailable_objects) !== undefined)) return undefined;
   // A node that runs has usually lost one disk, which holds at most one shard of an object.
   const covered = down > 0 ? tolerated : Math.min(...statuses.map((one) => one.lowest_parity ?? tolerated));
   if (down + lackingNodesOf(holders, down > 0) <= covered) return undefined;
-  return 'Unavailable: some objects may be unreadable, because more nodes are down or lack shards than the parity covers.';
+  return `${MAY_BE_UNREADABLE}, because more nodes are down or lack shards than the parity covers.`;
 }
 
 /**

@@ -10,6 +10,7 @@ import { STORAGE_CLASS_DEFAULT, type ClassSettings } from '../../contracts/stora
 import type { NodeId } from '../../base/core/ids.ts';
 import { Pool } from '../../storage/placement/pool.ts';
 import { classLayoutsOf, type WantedLayout } from '../../storage/placement/wanted-layout.ts';
+import { narrowerCodeAdvice } from '../reencoding/narrower-code.ts';
 import { withMachineDomains } from './machine-domains.ts';
 import { byCapacity, reweighed } from './weights.ts';
 
@@ -97,23 +98,23 @@ export function without(ring: RingRecord, departure: Departure): RingRecord {
   return { ...ring, nodes: nodes.filter(({ id }) => id !== departure.id) };
 }
 
-function requireEnoughNodes(
-  before: Pool,
-  after: Pool,
-  { name, k, m }: WantedLayout,
-  { id, force }: Departure,
-): void {
+function requireEnoughNodes(before: Pool, after: Pool, layout: WantedLayout, { id, force }: Departure): void {
+  const { name, k, m } = layout;
   const { slots, kind } = after;
   const active = after.active.length;
-  const command = name === STORAGE_CLASS_DEFAULT ? 'rs set' : 'class set';
-  const remedy = `Add a node first, or choose a narrower code with "predastore ${command}"`;
   const scope = kind === undefined ? '' : ` for the storage class ${name} (${kind})`;
   if (slots < k + m) {
     const left = slots === active ? `${active} active nodes` : `${slots} disks on ${active} active nodes`;
-    throw invalidRequest(`${left} would be left${scope}; data + parity need ${k + m}. ${remedy}`);
+    const advice = narrowerCodeAdvice(layout, slots, force);
+    const choice = advice === undefined ? '' : `, or ${advice}`;
+    throw invalidRequest(
+      `${left} would be left${scope}; data + parity need ${k + m}. Add a node first${choice}. Then repeat the command`,
+    );
   }
   const [now, then] = [before.nodeFailures({ k, m }), after.nodeFailures({ k, m })];
   if (then >= now || force) return;
+  const command = name === STORAGE_CLASS_DEFAULT ? 'rs set' : 'class set';
+  const remedy = `Add a node first, or choose a narrower code with "predastore ${command}"`;
   throw invalidRequest(
     `without node ${id}, nodes would hold several shards of an object${scope}, and the node failures tolerated would fall from ${now} to ${then}. ${remedy}, or accept that with "predastore node drain ${id} --force"`,
   );

@@ -10,6 +10,7 @@ import { PoolSpace, reserveAt, type Reports, type Reserve } from '../../storage/
 import { codeName, type BlobLayout } from '../../storage/placement/blob-layout.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
 import { ProtectedSpace } from '../../storage/placement/protected-space.ts';
+import { narrowerCodeAdvice, type NamedLayout } from './narrower-code.ts';
 
 const START_OR_REMOVE = 'Start every node, or remove a lost one with "predastore node remove ID --force".';
 
@@ -42,19 +43,40 @@ export function isShortOfSsd(observation: Observation): boolean {
   return spaceFor(observation).isShortOfSsd(reserveAt('nearFull', observation.watermark));
 }
 
-/** Why `rs set` or `class` must refuse the layout. */
-export function refusalOf(observation: Observation, layout: BlobLayout, growth: Growth): string | undefined {
-  const { reports } = observation;
-  const space = spaceFor(observation, layout);
+/** The members of the layout's pool that gave no ready answer. */
+export function silentNodesOf({ ring, reports }: Observation, layout?: BlobLayout): readonly NodeId[] {
+  return [...reports.keys()].filter((node) => ring.poolOf(layout).members.has(node) && !isUp(reports, node));
+}
+
+/**
+ * Why `rs set` or `class` must refuse the layout. With `force`, it is enough that the running nodes can hold
+ * it, because a lost node cannot be removed until the code fits the others.
+ */
+export function refusalOf(
+  observation: Observation,
+  layout: NamedLayout,
+  growth: Growth,
+  force = false,
+): string | undefined {
+  const all = spaceFor(observation, layout);
   const width = layout.k + layout.m;
-  const slots = space.slotsOn(space.nodes);
+  const slots = all.slotsOn(all.nodes);
   if (slots < width) {
-    const cause = `RS ${codeName(layout)} needs ${width} ${placesOf(space)}, but the cluster has ${slots} active`;
+    const cause = `RS ${codeName(layout)} needs ${width} ${placesOf(all)}, but the cluster has ${slots} active`;
     return `${cause}. Add machines or disks, or choose a code with at most ${counted(slots, 'shard')}.`;
   }
-  const down = [...reports.keys()].filter((node) => space.pool.members.has(node) && !isUp(reports, node));
-  if (down.length > 0) return `No ready answer came from ${nodeList(down)}. ${START_OR_REMOVE}`;
-  return observation.missingSupport ?? missingRoom(space, layout, growth, reserveOf(observation));
+  const silent = silentNodesOf(observation, layout);
+  const reports = new Map([...observation.reports].filter(([node]) => !silent.includes(node)));
+  const running = new PoolSpace(all.pool.without(silent), reports);
+  const left = running.slotsOn(running.nodes);
+  const silence = `No ready answer came from ${nodeList(silent)}`;
+  if (silent.length > 0 && !force) return `${silence}. ${START_OR_REMOVE}`;
+  if (left < width) {
+    const advice = narrowerCodeAdvice(layout, left, force);
+    const cause = `RS ${codeName(layout)} needs ${width} ${placesOf(all)}, and the running nodes have ${left}`;
+    return `${silence}. ${cause}. Start every node${advice === undefined ? '' : `, or ${advice}`}.`;
+  }
+  return observation.missingSupport ?? missingRoom(running, layout, growth, reserveOf(observation));
 }
 
 /** Why no blob should be re-encoded to the layout right now. */
@@ -69,7 +91,7 @@ export function obstacleOf(
   const width = layout.k + layout.m;
   const slots = space.slotsOn(up);
   if (slots < width)
-    return `RS ${codeName(layout)} needs ${width} ${placesOf(space)}, but only ${slots} can take shards now. Start the others, or add more.`;
+    return `RS ${codeName(layout)} needs ${width} ${placesOf(space)}, but only ${slots} can take shards now. Start the others, add more, or choose a narrower code.`;
   // Further disks of a machine cannot stand in for a node, nor can any node if failure domains are shared.
   if (down.length > 0 && (up.length < width || space.pool.hasSharedDomain))
     return `The new shards cannot be spread safely without ${nodeList(down)}. ${START_OR_REMOVE}`;

@@ -89,7 +89,7 @@ async function setCode(parts: ErasureAdminParts, request: Request): Promise<void
   const growth = stored.growth ?? overheadOf(code) / overheadOf(current);
   const standard = wantedLayout(layout.config);
   const target = { ...standard, ...code };
-  const reason = refusalOf(observation, target, growth);
+  const reason = refusalOf(observation, target, growth, request.force);
   if (reason !== undefined) throw invalidRequest(reason);
   requireTolerance(parts.ring, standard, target, request);
   // Stored objects may have more parity than new ones. A repeated job needs no second confirmation.

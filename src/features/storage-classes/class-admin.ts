@@ -8,7 +8,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { sumOf } from '../../base/core/amounts.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { refusalOf } from '../../cluster/reencoding/cluster-checks.ts';
+import { refusalOf, silentNodesOf } from '../../cluster/reencoding/cluster-checks.ts';
 import {
   observeWithRetry,
   requireForce,
@@ -83,7 +83,7 @@ async function define(parts: ClassAdminParts, name: StorageClassName, request: R
   const before = settingsOf(parts);
   const target = wantedLayout(withDefinition(before, name, request), name);
   const observation = await observeWithRetry(parts.reencoding.observe);
-  const refusal = refusalOf(observation, target, 0);
+  const refusal = refusalOf(observation, target, 0, request.force);
   if (refusal !== undefined) throw invalidRequest(refusal);
   requireProtection(parts, wantedLayout(before, name), target, request);
   await commit(parts, before, request, (record) => withDefinition(record, name, request));
@@ -120,7 +120,7 @@ async function remove(
   if (moves.objects > 0) {
     if (request.apply !== true) return { done: false, moves: amountOf(moves) };
     requireProtection(parts, wantedLayout(before, name), wantedLayout(after, name), request);
-    await requireRoom(parts, wantedLayout(after, name), [moves]);
+    await requireRoom(parts, wantedLayout(after, name), [moves], request.force);
   }
   await commit(parts, before, request, (record) => withoutDefinition(record, name));
   return { done: true, moves: amountOf(moves) };
@@ -173,8 +173,11 @@ async function requireRoom(
   { reencoding }: ClassAdminParts,
   target: WantedLayout,
   arriving: readonly ClassMoves[],
+  force = false,
 ): Promise<void> {
   const observation = await observeWithRetry(reencoding.observe);
+  // A lost node cannot be removed while a class needs its disks. The moves still wait until they have room.
+  if (force && silentNodesOf(observation).length > 0) return;
   const addedBytes = sumOf(arriving, ({ growthBytes }) => growthBytes);
   const refusal = refusalOf(observation, target, addedBytes > 0 ? { addedBytes } : 0);
   if (refusal !== undefined) throw invalidRequest(refusal);

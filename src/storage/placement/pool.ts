@@ -83,6 +83,12 @@ export class Pool implements PlacementRing {
     return this.#pools.get(disks?.diskKind) ?? new Pool(this.#record, disks?.diskKind, this.#pools);
   }
 
+  /** The same pool in a ring that lacks these nodes. */
+  without(ids: readonly NodeId[]): Pool {
+    const nodes = this.#record.nodes.filter(({ id }) => !ids.includes(id));
+    return new Pool({ ...this.#record, nodes }, this.kind);
+  }
+
   /** The members that take new shards. */
   get active(): readonly RingMember[] {
     return [...this.members.values()].filter(({ state }) => state === 'active');

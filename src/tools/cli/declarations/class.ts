@@ -2,7 +2,9 @@
 
 import { JSON_OPTION, OPERATOR } from '../shared-options.ts';
 
-const FORCE = { '--force': 'accept that objects survive fewer failures' } as const;
+const FORCE = {
+  '--force': 'accept that objects survive fewer failures, and go on without nodes that are down',
+} as const;
 const WAIT = { '--wait': 'wait until the data has moved; fail if moves are paused or blocked' } as const;
 
 export const CLASS = {

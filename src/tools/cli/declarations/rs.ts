@@ -13,7 +13,7 @@ export const RS = {
       options: {
         '--write-floor N': 'shards that a write needs (default: K, or K + 1 if M is 2 or more)',
         '--limit MIB': 'MiB per second that each node re-encodes (default: the limit of repair)',
-        '--force': 'accept a code that survives fewer failures',
+        '--force': 'accept a code that survives fewer failures, and go on without nodes that are down',
       },
     },
     pause: { summary: 'stop re-encoding and moves between storage classes; new objects keep the new code' },

@@ -10,6 +10,7 @@ import { isPredastoreError, messageOf } from '../../../base/core/errors.ts';
 import { nodeId, type NodeId } from '../../../base/core/ids.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import type { Health, Membership } from '../../../cluster/health/verdict.ts';
+import { MAY_BE_UNREADABLE } from '../../../cluster/health/shard-outage.ts';
 import { MEMBERS_MIN } from '../../../cluster/members/member-plan.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { NODE } from '../declarations/node.ts';
@@ -125,10 +126,13 @@ async function requireNothingLost(departure: Departure): Promise<void> {
     );
 }
 
-/** Says why objects may need a silent node. A verdict without an outage does not prove that none does. */
+/**
+ * Says why objects may need a silent node. The verdict only estimates that from the erasure code, and after
+ * `rs set 1+0` it suspects every node that is down, so the check of the objects decides.
+ */
 async function whyNeeded({ calls, id }: Departure): Promise<string | undefined> {
   const { state, summary } = await healthAfterElection(calls);
-  if (state === 'unavailable') return summary;
+  if (state === 'unavailable' && !summary.startsWith(MAY_BE_UNREADABLE)) return summary;
   printMessage(`Checking that every object can be read without node ${id}.`);
   try {
     let after = '';
