@@ -10,7 +10,7 @@ import { textFor } from '../tools/cli/terminal.ts';
 import { flagsOfFirstProcess } from '../tools/cli/container/running-s3d.ts';
 import type { CommandLine } from '../tools/cli/container/minio-command.ts';
 import { commandHelp } from '../tools/cli/help.ts';
-import { S3D_COMMANDS, parseS3dFlags, s3dHelp } from '../tools/cli/s3d-flags.ts';
+import { S3D_COMMANDS, firstOf, isOn, parseS3dFlags, s3dHelp, sourcesOf } from '../tools/cli/s3d-flags.ts';
 import { S3D_HANDLERS } from '../tools/cli/s3d-handlers.ts';
 import { errorCodeOf, isDeviceError, isResourceError, messageOf } from '../base/core/errors.ts';
 import { isJournal, isSystemdService, withPriority } from '../base/platform/journal.ts';
@@ -47,6 +47,8 @@ async function main(line: readonly string[]): Promise<number> {
     const volume = await selectVolume(flags, process.env, isOfMinio);
     const { resolveSettings } = await import('../tools/cli/s3d-settings.ts');
     if (load !== undefined) return (await load())(resolveSettings(flags, process.env).settings, flags);
+    if (isOn(firstOf(sourcesOf(flags, process.env), (source) => source('hold'))?.text))
+      return (await import('../tools/cli/container/hold.ts')).hold(volume, flags, process.env);
     const prepared =
       volume === undefined
         ? undefined

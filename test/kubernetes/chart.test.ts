@@ -6,6 +6,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { systemClock } from '../../src/base/platform/clock.ts';
+import { documentedCommands } from '../support/documented-commands.ts';
 import {
   MACHINE_ADDRESS,
   startControlPlane,
@@ -464,6 +465,17 @@ scenario('the Helm chart (needs `make test-kubernetes`)', () => {
       });
     },
   );
+
+  step('a held pod runs the commands for a stopped node, while the others keep running', async () => {
+    const page = (heading: string) => documentedCommands('container-recovery.md', heading, 1)[0]!;
+    const before = await podIds();
+    const output = await shell(page('With the Helm chart') + page('Recover a node'));
+    expect(output).toContain('from the other nodes, which serve');
+    await untilReady(0);
+    await untilCaughtUp(0);
+    expect((await podIds()).slice(1)).toEqual(before.slice(1));
+    expect(await changedObjects()).toEqual([]);
+  });
 
   step('with one pod lost, the others become ready after a restart and serve every object', async () => {
     await stopPods(...PODS);

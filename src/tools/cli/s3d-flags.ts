@@ -16,6 +16,8 @@ const S3D_OPTIONS = {
     'without --config: run the node that `predastore init` or `join`\nhas set up in DIR; default /etc/predastore',
   '--auto-setup': `without a configuration file: set up a node in --base-path
 from variables, as the image does (docs/guide/containers.md)`,
+  '--hold': `wait for a signal instead of starting the node, so that
+its container can run a recovery (docs/guide/container-recovery.md)`,
   '--node N': 'ID of the node to run; default: the node\nwhose address belongs to this machine',
   '--base-path DIR': 'store data in DIR/node-N (alias: --data-dir)',
   '--data-dir DIR': '',

@@ -21,6 +21,7 @@ const CLUSTERS = {
     ['replicas=2', /Two pods tolerate no failure/],
     ['tls.enabled=false', /Pods join through TLS/],
     ['erasureCode=4+2', /needs 6 pods/],
+    ['hold={predastore-3}', /no pod of this release/],
     ['replicaCount=3', /replicaCount/],
     ['persistence.size=100GB', /persistence.size/],
     ['persistence.disks[0].name=big', /size/],
@@ -65,6 +66,14 @@ const CLUSTERS = {
     const values = `keys.existingSecret=mine,service.type=${type},service.externalTrafficPolicy=${value}`;
     const service = await renderChart('service.yaml', values, CLUSTERS[cluster]);
     expect(/externalTrafficPolicy: (\w+)/.exec(service)?.[1]).toBe(policy);
+  });
+
+  test('a hold restarts no pod, and its container has the variables and mounts of the node', async () => {
+    const render = (values) => renderChart('statefulset.yaml', `keys.existingSecret=mine${values}`);
+    const pods = await render('');
+    expect(await render(',hold={predastore-1}')).toBe(pods);
+    const [ofHold, ofNode] = pods.match(/envFrom:.*?mountPath: \/tmp/gs);
+    expect(ofHold).toBe(ofNode);
   });
 
   test('the pods trust the addresses of the Ingress controller only on the plain port', async () => {

@@ -20,6 +20,11 @@
 {{- if has .name $names }}{{ fail (printf "Two of persistence.disks are named %s. Give each its own name." .name) }}{{ end -}}
 {{- $names = append $names .name -}}
 {{- end -}}
+{{- $pods := list -}}
+{{- range until $replicas }}{{ $pods = append $pods (printf "%s-%d" (include "predastore.name" $) .) }}{{ end -}}
+{{- range .Values.hold -}}
+{{- if not (has . $pods) }}{{ fail (printf "hold names %s, which is no pod of this release. Choose from %s." . (join ", " $pods)) }}{{ end -}}
+{{- end -}}
 {{- include "predastore.validateSettings" . -}}
 {{- include "predastore.validateAccess" . -}}
 {{- end }}

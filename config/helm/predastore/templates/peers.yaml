@@ -4,7 +4,7 @@
 {{- range until (int (max 1 .Values.replicas)) }}
 {{- $peers = append $peers (printf "%s-%d.%s" $name . $service) }}
 {{- end }}
-# The list is not in the pod template, so scaling restarts no pod.
+# The lists are not in the pod template, so neither scaling nor a hold restarts a pod.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -13,6 +13,7 @@ metadata:
 data:
   PREDASTORE_PEERS: {{ join "," $peers | quote }}
   PREDASTORE_PEER_SERVICE: {{ $service | quote }}
+  HELD_PODS: {{ join "," (.Values.hold | default list) | quote }}
 ---
 apiVersion: v1
 kind: Service

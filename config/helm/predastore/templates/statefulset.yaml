@@ -1,14 +1,8 @@
 {{- include "predastore.validate" . }}
 {{- $name := include "predastore.name" . }}
 {{- $scheme := .Values.tls.enabled | ternary "HTTPS" "HTTP" }}
-{{- $inNamespace := printf "%s.%s" $name .Release.Namespace }}
-{{- $names := list $name $inNamespace (printf "%s.svc" $inNamespace) (printf "%s.svc.%s" $inNamespace .Values.clusterDomain) }}
-{{- $names = concat $names .Values.domains }}
-{{- if (.Values.ingress).enabled }}{{ $names = append $names .Values.ingress.host | uniq }}{{ end }}
 {{- $settings := include "predastore.settings" . | fromYaml }}
 {{- $claims := (include "predastore.claims" . | fromYaml).claims }}
-{{- $disks := list }}
-{{- range rest $claims }}{{ $disks = append $disks .path }}{{ end }}
 {{- $claimsDigest := toJson $claims | sha256sum }}
 {{- $installed := (((lookup "apps/v1" "StatefulSet" .Release.Namespace $name).metadata).annotations) | default dict }}
 {{- if ne (get $installed "checksum/claims" | default $claimsDigest) $claimsDigest }}
@@ -83,56 +77,18 @@ spec:
           volumeMounts:
             - { name: keys, mountPath: /run/keys, readOnly: true }
             - { name: private, mountPath: /run/private }
+        # It ends at once unless `hold` lists the pod. No probe restarts an init container during a recovery.
+        - name: hold
+          {{- include "predastore.container" . | nindent 10 }}
+          {{- include "predastore.nodeAccess" . | nindent 10 }}
+          command:
+            - sh
+            - -c
+            - 'case ",$HELD_PODS," in *",$POD_NAME,"*) exec s3d --hold ;; esac'
       containers:
         - name: predastore
           {{- include "predastore.container" . | nindent 10 }}
-          envFrom:
-            - configMapRef:
-                name: {{ $name }}-peers
-          env:
-            - name: POD_NAME
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.name
-            - name: PREDASTORE_ADDRESS
-              value: $(POD_NAME).{{ include "predastore.peerService" . }}
-            - name: PREDASTORE_DOMAINS
-              value: {{ join "," $names | quote }}
-            - name: PREDASTORE_PUBLIC_ENDPOINT
-              value: {{ include "predastore.publicEndpoint" . | quote }}
-            - name: PREDASTORE_REGION
-              value: {{ quote .Values.region }}
-            - name: PREDASTORE_ERASURE_CODE
-              value: {{ quote .Values.erasureCode }}
-            - name: PREDASTORE_ENCRYPTION_KEY_FILE
-              value: /run/private/encryption.key
-            - name: PREDASTORE_ACCESS_KEY_ID_FILE
-              value: /run/keys/access-key-id
-            - name: PREDASTORE_SECRET_ACCESS_KEY_FILE
-              value: /run/keys/secret-access-key
-            - name: PREDASTORE_TLS
-              value: {{ .Values.tls.enabled | ternary "on" "off" | quote }}
-            {{- if .Values.tls.existingSecret }}
-            - name: PREDASTORE_TLS_CERT
-              value: /run/tls/tls.crt
-            - name: PREDASTORE_TLS_KEY
-              value: /run/tls/tls.key
-            {{- end }}
-            {{- with .Values.buckets }}
-            - name: PREDASTORE_BUCKETS
-              value: {{ join "," . | quote }}
-            {{- end }}
-            {{- with $disks }}
-            - name: PREDASTORE_DISKS
-              value: {{ join "," . | quote }}
-            {{- end }}
-            {{- with $settings }}
-            - name: PREDASTORE_SETTINGS
-              value: {{ toToml . | replace "$" "$$" | quote }}
-            {{- end }}
-            {{- with .Values.extraEnv }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+          {{- include "predastore.nodeAccess" . | nindent 10 }}
           ports:
             - { name: s3, containerPort: 8443 }
             - { name: nats, containerPort: 4222 }
@@ -169,22 +125,6 @@ spec:
                   - sh
                   - -c
                   - s3d wait-safe-to-stop --timeout {{ int .Values.safeStopWaitSeconds }}s; sleep 10
-          volumeMounts:
-            {{- range $claims }}
-            - { name: {{ .name }}, mountPath: {{ .path }} }
-            {{- end }}
-            - { name: admin, mountPath: /run/keys, readOnly: true }
-            - { name: private, mountPath: /run/private, readOnly: true }
-            - { name: tmp, mountPath: /tmp }
-            {{- if .Values.tls.existingSecret }}
-            - { name: tls, mountPath: /run/tls, readOnly: true }
-            {{- end }}
-            {{- if (.Values.metrics).tokenSecret }}
-            - { name: metrics, mountPath: /run/metrics, readOnly: true }
-            {{- end }}
-            {{- with .Values.extraVolumeMounts }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
       volumes:
         - name: keys
           secret:

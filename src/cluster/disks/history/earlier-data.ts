@@ -71,8 +71,11 @@ export async function earlierDataOf(plan: EarlierDataPlan): Promise<string | und
   return layoutEpoch > 1 ? 'cluster.json was written by a cluster that has run before' : undefined;
 }
 
-/** The disks of this node at local mount points, and directly below them. */
-export async function mountedDisksOf(owner: DiskOwner, mountsFile = MOUNTS_FILE): Promise<readonly string[]> {
+/** The disks of a node, or of any node, at local mount points and directly below them. */
+export async function mountedDisksOf(
+  owner: DiskOwner | undefined,
+  mountsFile = MOUNTS_FILE,
+): Promise<readonly string[]> {
   const mounts = await readMounts(mountsFile);
   const points = new Set(mounts.map(({ path }) => path));
   const found = new Set<string>();
@@ -83,7 +86,7 @@ export async function mountedDisksOf(owner: DiskOwner, mountsFile = MOUNTS_FILE)
     const below = names.length > ENTRIES_MAX ? [] : names.map((name) => join(path, name));
     for (const one of [path, ...below.filter((entry) => !points.has(entry))]) {
       const label = await ifReadable(readLabel(one));
-      if (label !== undefined && foreignOwner(label, owner) === undefined) found.add(one);
+      if (label !== undefined && (owner && foreignOwner(label, owner)) === undefined) found.add(one);
     }
   }
   return [...found];

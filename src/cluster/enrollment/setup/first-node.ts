@@ -11,7 +11,7 @@ import { nodeId } from '../../../base/core/ids.ts';
 import { s3AuthorityPem } from '../../../net/pki/s3-authority.ts';
 import { MASTER_KEY_BYTES } from '../../../base/platform/master-key.ts';
 import { NODE_FILES } from '../installed-node.ts';
-import type { NodeSetup } from './node-setup.ts';
+import type { NewNode, NodeSetup } from './node-setup.ts';
 
 /** 40 characters, like a secret key of AWS. */
 export const ADMIN_SECRET_BYTES = 20;
@@ -81,6 +81,20 @@ export async function setUpFirstNode(
     capacityWeights: true,
     ...(abortsUploads === true && { abortsUploads }),
   };
+  const key = given ?? runtime.random.bytes(MASTER_KEY_BYTES);
+  const node = { clusterId: cluster.id, id, host, followAddress, shardPort, s3Port };
+  const files = await configFilesOf(node, region, key, runtime.random);
+  await setup.begin();
+  await setup.write({ id, files, cluster });
+}
+
+/** The configuration directory of a node with the default settings and a new secret for the first key. */
+export async function configFilesOf(
+  node: OwnNode,
+  region: string,
+  key: Buffer,
+  random: Runtime['random'],
+): Promise<NewNode['files']> {
   const settings = {
     version: 1,
     region,
@@ -89,18 +103,12 @@ export async function setUpFirstNode(
     s3: { validate_notifications: 'with-webhooks' },
     auth: [FIRST_KEY],
   };
-  const key = given ?? runtime.random.bytes(MASTER_KEY_BYTES);
-  const files = new Map<string, string | Buffer>([
+  return new Map<string, string | Buffer>([
     [NODE_FILES.encryptionKey, key],
-    [FIRST_KEY.secret_access_key_file, `${runtime.random.bytes(ADMIN_SECRET_BYTES).toString('hex')}\n`],
+    [FIRST_KEY.secret_access_key_file, `${random.bytes(ADMIN_SECRET_BYTES).toString('hex')}\n`],
     [NODE_FILES.ca, await s3AuthorityPem(key)],
-    [
-      NODE_FILES.config,
-      nodeConfigText(settings, { clusterId: cluster.id, id, host, followAddress, shardPort, s3Port }),
-    ],
+    [NODE_FILES.config, nodeConfigText(settings, node)],
   ]);
-  await setup.begin();
-  await setup.write({ id, files, cluster });
 }
 
 /** Throws `invalid-config` if this machine cannot listen on one of the addresses. */

@@ -65,6 +65,8 @@ export interface SetupPlan {
   readonly owner: Owner | undefined;
   /** Key files that the node gets from elsewhere, and that must not be stored beside its data. */
   readonly omittedFiles?: readonly string[];
+  /** Files that the configuration directory may hold already. */
+  readonly keptFiles?: readonly string[];
   /** Entries that the data directory may hold already. The setup leaves them alone. */
   readonly keptEntries?: readonly string[];
 }
@@ -105,7 +107,8 @@ export class NodeSetup {
       return new NodeSetup(plan, earlier, true);
     }
     const isOurs = earlier !== undefined && !earlier.isWritten;
-    const foreign = entries.find((name) => name !== NODE_FILES.environment && !isHarmlessEntry(name));
+    const kept = [NODE_FILES.environment, ...(plan.keptFiles ?? [])];
+    const foreign = entries.find((name) => !kept.includes(name) && !isHarmlessEntry(name));
     if (!isOurs && foreign !== undefined) throw notEmpty(configDirectory, foreign, '--config-dir');
     if (!isOurs) requireNoOtherLocations(plan);
     await requireEmptyData(plan, isOurs);
@@ -138,9 +141,8 @@ export class NodeSetup {
     await testFileSystem(configDirectory, ['keys']);
   }
 
-  async write({ id, files: all, cluster, joining, recovery }: NewNode): Promise<void> {
-    const { dataDirectory, omittedFiles = [] } = this.plan;
-    const files = new Map([...all].filter(([name]) => !omittedFiles.includes(name)));
+  async write({ id, files, cluster, joining, recovery }: NewNode): Promise<void> {
+    const { dataDirectory } = this.plan;
     for (const name of await readdir(dataDirectory))
       if (await isUnstartedNode(dataDirectory, name))
         await rm(join(dataDirectory, name), { recursive: true });
@@ -157,6 +159,13 @@ export class NodeSetup {
       await this.#own(join(directory.path, name));
     for (const path of [dataDirectory, dirname(dataDirectory)])
       await ifExists(systemFiles.syncDirectory(path), ['EACCES']);
+    await this.writeConfig(id, files);
+  }
+
+  /** The part of `write` that leaves the data directory alone. */
+  async writeConfig(id: NodeId, all: NewNode['files']): Promise<void> {
+    const { omittedFiles = [] } = this.plan;
+    const files = new Map([...all].filter(([name]) => !omittedFiles.includes(name)));
     await rm(this.path(NODE_FILES.clusterKey), { force: true });
     for (const [name, content] of files) if (name !== NODE_FILES.config) await this.#writeFile(name, content);
     await this.#writeEnvironment(id, files.has(NODE_FILES.clusterKey));

@@ -4,7 +4,9 @@
 // Invariants:
 //   1. Nothing is written before the variables and the volume have been checked.
 //   2. An interrupted first start continues at the next one (node-setup.ts).
+//   3. An empty volume beside used disks never creates a cluster (surviving-disks.ts).
 
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { loadMasterKey } from '../../../base/platform/master-key.ts';
@@ -12,6 +14,7 @@ import { systemRandom } from '../../../base/platform/random.ts';
 import { NODE_FILES, SYSTEM_DIRECTORIES } from '../../../cluster/enrollment/installed-node.ts';
 import { DEFAULT_NODE, FIRST_KEY, setUpFirstNode } from '../../../cluster/enrollment/setup/first-node.ts';
 import { NodeSetup } from '../../../cluster/enrollment/setup/node-setup.ts';
+import { NODE_DIRECTORY } from '../../../storage/data-directory/data-directory.ts';
 import { EXIT, misuse, type Flags } from '../command.ts';
 import { resolveSettings, type ResolvedSettings } from '../s3d-settings.ts';
 import { applyVariables, requireOwnAddress } from './apply-variables.ts';
@@ -19,6 +22,7 @@ import { bucketDirectoriesOf, minioStoreOn } from './minio-store.ts';
 import { peerSetupOf } from './peers/peer-setup.ts';
 import { restorePrivateModes } from './private-modes.ts';
 import { applySettings } from './settings-variable.ts';
+import { recoveryAdvice, restoreConfig, survivingDisks } from './surviving-disks.ts';
 import { SETUP_VARIABLES } from './variable-names.ts';
 import { ALLOW_DEFAULT_KEY, NEW_SECRET, readVariables, type SetupVariables } from './variables.ts';
 import { checkVolume, explainFullVolume, unmountedDisks } from './volume-checks.ts';
@@ -27,7 +31,7 @@ import { lockVolume } from './volume-lock.ts';
 
 /** Every container has this address, so a single node does not depend on the one that the engine assigns. */
 const LOOPBACK = '127.0.0.1';
-const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const;
+export const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const;
 
 /** Resolves with the settings of the node. Removes the variables of the setup from `environment`. */
 export async function prepareVolume(
@@ -105,22 +109,56 @@ async function setUp(
   ];
   await peers?.untilNamesAreCurrent();
   if (!isNew) return [...notices, ...(await applyVariables(configDirectory, variables))];
-  const plan = {
+  const disks = await survivingDisks(volume, variables);
+  const setup = await openSetup(volume, variables, bucketDirectories, disks);
+  const found = (): Promise<void> =>
+    disks.length > 0 ? restoreConfig(setup, variables, disks) : writeNode(setup, variables);
+  if (!setup.isWritten) await (peers === undefined ? found() : peers.writeNode(setup, found, disks));
+  await applyVariables(configDirectory, variables);
+  await setup.finish();
+  if (!(await readdir(path)).some((name) => NODE_DIRECTORY.test(name)))
+    throw misuse(`${recoveryAdvice(volume, disks)}.`);
+  const keyFile = variables.encryptionKeyFile ?? setup.path(NODE_FILES.encryptionKey);
+  return [...notices, `set up a new node. Keep a copy of ${keyFile}: the data cannot be read without it`];
+}
+
+/** Does only what the commands for a stopped node need. Resolves with notices for the log. */
+export async function prepareForRecovery(
+  volume: Volume,
+  flags: Flags,
+  environment: NodeJS.ProcessEnv,
+): Promise<readonly string[]> {
+  const variables = readVariables(flags, environment, minioStoreOn(volume));
+  if (!isNewVolume(volume)) return restorePrivateModes(volume, variables.encryptionKeyFile);
+  const disks = await survivingDisks(volume, variables);
+  if (disks.length === 0) return [`${volume.path} holds no node, and no other disk of one was found`];
+  const directories = volume.hasMinioCommand ? await bucketDirectoriesOf(volume) : [];
+  const notices = [...(await checkVolume(volume, directories)), ...(await lockVolume(volume.path))];
+  await peerSetupOf(variables)?.untilNamesAreCurrent();
+  const setup = await openSetup(volume, variables, directories, disks);
+  if (!setup.isWritten) await restoreConfig(setup, variables, disks);
+  await applyVariables(volume.configDirectory, variables);
+  await setup.finish();
+  await applySettings(volume.configDirectory, variables.settings);
+  return [...notices, recoveryAdvice(volume, disks)];
+}
+
+function openSetup(
+  { path, configDirectory }: Volume,
+  { encryptionKeyFile }: SetupVariables,
+  bucketDirectories: readonly string[],
+  usedDisks: readonly string[],
+): Promise<NodeSetup> {
+  return NodeSetup.open({
     command: 'init',
     options: {},
     configDirectory,
     dataDirectory: path,
     owner: undefined,
     keptEntries: bucketDirectories,
-    omittedFiles: variables.encryptionKeyFile === undefined ? [] : [NODE_FILES.encryptionKey],
-  } as const;
-  const setup = await NodeSetup.open(plan);
-  const found = (): Promise<void> => writeNode(setup, variables);
-  if (!setup.isWritten) await (peers === undefined ? found() : peers.writeNode(setup, found));
-  await applyVariables(configDirectory, variables);
-  await setup.finish();
-  const keyFile = variables.encryptionKeyFile ?? setup.path(NODE_FILES.encryptionKey);
-  return [...notices, `set up a new node. Keep a copy of ${keyFile}: the data cannot be read without it`];
+    keptFiles: usedDisks.length > 0 ? [NODE_FILES.encryptionKey] : [],
+    omittedFiles: encryptionKeyFile === undefined ? [] : [NODE_FILES.encryptionKey],
+  });
 }
 
 async function writeNode(setup: NodeSetup, variables: SetupVariables): Promise<void> {

@@ -18,6 +18,7 @@ import { variable } from '../commands/cluster-access.ts';
 import { clusterNamed } from '../commands/clusters.ts';
 import { defaultNode } from '../commands/default-node.ts';
 import type { LocalCluster } from '../local/local-cluster.ts';
+import { isOn } from '../s3d-flags.ts';
 import { resolveSettings } from '../s3d-settings.ts';
 import { isSystemEntry } from '../../../storage/data-directory/system-entries.ts';
 
@@ -45,6 +46,10 @@ function processesOf({ flags, cluster: named }: Input<typeof RECOVER>): readonly
   const given: Flags = { ...flags, 'config-dir': undefined };
   if (installed !== undefined)
     return [resolveSettings(given, { ...installed.variables, ...process.env }).settings];
+  if (cluster === undefined && isOn(variable('auto-setup')))
+    throw misuse(
+      'the volume holds no configuration. Start the container once with its other disks, from which an empty volume takes its identity, or restore its configuration: see docs/guide/container-recovery.md.',
+    );
   return processesOfFile(clusterNamed(cluster), given);
 }
 

@@ -8,16 +8,17 @@ import { systemRandom } from '../../../../base/platform/random.ts';
 import { DEFAULT_NODE } from '../../../../cluster/enrollment/setup/first-node.ts';
 import type { NodeSetup } from '../../../../cluster/enrollment/setup/node-setup.ts';
 import { misuse } from '../../command.ts';
+import { RECOVERY_PAGE } from '../surviving-disks.ts';
 import type { SetupVariables } from '../variables.ts';
 import { untilNamesAreCurrent } from './current-names.ts';
 import { foundOrJoin } from './found-or-join.ts';
 import { joinAction } from './join-peers.ts';
-import { openPeerPoll, type PeerGroup } from './peer-poll.ts';
+import { openPeerPoll, type PeerGroup, type PeerPoll } from './peer-poll.ts';
 
 export interface PeerSetup {
   untilNamesAreCurrent(): Promise<void>;
-  /** Calls `found` only if this container has to create the cluster. */
-  writeNode(setup: NodeSetup, found: () => Promise<void>): Promise<void>;
+  /** Calls `found` only if no other container has a node. `usedDisks` have survived this one's volume. */
+  writeNode(setup: NodeSetup, found: () => Promise<void>, usedDisks: readonly string[]): Promise<void>;
 }
 
 /** Undefined without PREDASTORE_PEERS. Throws `invalid-config` if the variables do not fit together. */
@@ -41,11 +42,17 @@ export function peerSetupOf(variables: SetupVariables): PeerSetup | undefined {
   };
   return {
     untilNamesAreCurrent: () => untilNamesAreCurrent(group, runtime),
-    writeNode: async (setup, found) => {
+    writeNode: async (setup, found, usedDisks) => {
       const key = await loadMasterKey(encryptionKeyFile);
       const poll = await openPeerPoll(group, key, runtime).finally(() => key.fill(0));
       const join = joinAction(setup, group, encryptionKeyFile, runtime);
-      await foundOrJoin(group, poll, { found, join }, runtime);
+      if (usedDisks.length > 0 && peers.length > 1)
+        runtime.logger.warn(
+          `the volume is empty, but ${usedDisks.join(' and ')} was used by a node, which returns once its cluster serves. If the cluster cannot serve, hold this container and recover it: see ${RECOVERY_PAGE}`,
+        );
+      // The first peer would create a new cluster beside these disks if it heard of an empty volume.
+      const silent: PeerPoll = { ...poll, answer: () => Promise.resolve(() => Promise.resolve()) };
+      await foundOrJoin(group, usedDisks.length > 0 ? silent : poll, { found, join }, runtime);
     },
   };
 }
