@@ -411,7 +411,7 @@ describe('full storage', () => {
     [{ metadata_limit_reached: 'disk' }, 'Free space on the disks that hold the metadata'],
     [{ metadata_limit_reached: 'memory' }, 'add memory'],
     [{ metadata_limit_reached: 'server' }, 'max_file_store_bytes'],
-    [{ metadata_used_percent: 100 }, 'Check the free space and the storage limits'],
+    [{ metadata_used_percent: 100 }, 'check the free space and the storage limits'],
   ])('metadata with %j degrades the cluster, but does not delay a restart', (report, remedy) => {
     const health = verdict([1, 2, 3].map((id) => up(id, report)));
     expect(brief(health)).toEqual(['degraded', 1, true]);
