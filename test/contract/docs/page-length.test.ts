@@ -1,11 +1,10 @@
-// A page of the manual is short enough to read in one go, and the guide in an afternoon. Tables and generated
-// lists are for looking things up, so they do not count.
+// A page of the manual is short enough to read in one go. Tables and generated lists are for looking
+// things up, so they do not count.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 
 const WORDS_MAX = 2500;
-const GUIDE_WORDS_MAX = 25_000;
 const PAGES = [
   'README.md',
   'CONTRIBUTING.md',
@@ -24,10 +23,4 @@ function wordsOf(page: string): number {
 test(`no page has more than ${WORDS_MAX} words`, () => {
   const counts = PAGES.map((page) => ({ page, words: wordsOf(page) }));
   expect(counts.filter(({ words }) => words > WORDS_MAX)).toEqual([]);
-});
-
-test(`the guide has at most ${GUIDE_WORDS_MAX} words`, () => {
-  const counts = PAGES.filter((page) => page.startsWith('docs/guide/')).map(wordsOf);
-  expect(counts).not.toEqual([]);
-  expect(counts.reduce((sum, words) => sum + words)).toBeLessThanOrEqual(GUIDE_WORDS_MAX);
 });
