@@ -59,8 +59,10 @@ beforeAll(async () => {
 });
 afterAll(() => machines.close());
 
-test('a recovery from an intact stream needs no acceptance', async () => {
+test('a recovery from an intact stream needs acceptance too, because no peer proves the stream current', async () => {
   await recoverWithout('view');
+  expect(await report()).not.toContain('No recovery awaits acceptance');
+  await first.json('recovery', 'accept', '--yes');
   expect(await report()).toBe('No recovery awaits acceptance.\n');
 });
 
