@@ -39,6 +39,10 @@ const SECTIONS: Readonly<Record<string, readonly [string, string]>> = {
     'Buckets that have returned without their settings',
     'Set their policies, rules, encryption and default retention again.',
   ],
+  'cluster-version': [
+    'The cluster version of the recovered metadata',
+    'The nodes refuse the features of later versions. If you had finalized the upgrade, run "predastore upgrade finalize" again.',
+  ],
   originals: [
     'Snapshots with the objects of the backup that later writes have replaced',
     'They stay after acceptance. In BUCKET-snap-NUMBER-s3alias, S3 clients read the bucket as the backup had it. "predastore snapshot diff NUMBER BUCKET" lists the changes. Copy objects back, or run "predastore snapshot restore NUMBER BUCKET/PREFIX", which also deletes the keys that were added there. Then run "predastore snapshot remove NUMBER".',
