@@ -32,7 +32,12 @@ import { decodeEmbeddedRecord } from '../../objects/write/embedded-record.ts';
 import { systemClock } from '../../base/platform/clock.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { createLogger } from '../../base/platform/json-logger.ts';
-import { DESCRIPTION_FILE, readDescription } from '../disks/history/disk-description.ts';
+import { VERSION_4 } from '../../contracts/cluster-version.ts';
+import {
+  DESCRIPTION_FILE,
+  readDescription,
+  type DiskDescription,
+} from '../disks/history/disk-description.ts';
 import { storedDisks, type StoredDisk } from '../../storage/disks/stored-disks.ts';
 import { liveRows } from '../../storage/segments/store-inspection.ts';
 import { openLmdbTables } from '../../storage/segments/index/lmdb-tables.ts';
@@ -168,7 +173,7 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
     const gathered = await gather(plan, seals);
     const nodes = new Set(gathered.nodes.filter((id) => !gathered.partialNodes.includes(id)));
     const { completesUploads, copy, stream } = plan;
-    const wasFinalized = await hasDescription(plan.nodes);
+    const clusterVersion = await clusterVersionOf(plan.nodes);
     const layout = layoutOf(plan);
     const report = await rebuildMetadata({
       seals,
@@ -176,7 +181,7 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
       nodes,
       completesUploads,
       nowMs: systemClock.nowMs(),
-      wasFinalized,
+      clusterVersion,
       goesBack: plan.goesBack,
       // The backup may have outdated definitions of the storage classes.
       layout: layout?.storageClasses && layout,
@@ -222,10 +227,21 @@ function streamNameOf({ copy, stream }: RebuildSources): string {
     : rebuiltStreamName(copy.summary);
 }
 
-/** Only the nodes of a finalized cluster describe their disks. */
-async function hasDescription(nodes: readonly StoppedNode[]): Promise<boolean> {
-  const disks = (await Promise.all(nodes.map(disksOf))).flat();
-  return disks.some(({ path, problem }) => problem === undefined && pathExists(join(path, DESCRIPTION_FILE)));
+/** Undefined if the upgrade was not finalized. Only the nodes of a finalized cluster describe their disks. */
+async function clusterVersionOf(nodes: readonly StoppedNode[]): Promise<number | undefined> {
+  const versions: number[] = [];
+  for (const { path, problem } of (await Promise.all(nodes.map(disksOf))).flat())
+    if (problem === undefined && pathExists(join(path, DESCRIPTION_FILE)))
+      versions.push((await intactDescription(path))?.clusterVersion ?? VERSION_4);
+  return versions.length === 0 ? undefined : Math.max(...versions);
+}
+
+/** The plan of the recovery reports a damaged one. */
+function intactDescription(diskPath: string): Promise<DiskDescription | undefined> {
+  return readDescription(diskPath).catch((error: unknown) => {
+    if (errorCodeOf(error) !== 'store-damaged') throw error;
+    return undefined;
+  });
 }
 
 /** Chooses the newest intact backup among those of the local nodes and those that the operator supplied. */
@@ -264,11 +280,7 @@ export async function diskStatesOf(
   const disks = (await Promise.all(nodes.map(disksOf))).flat();
   const states = [];
   for (const { path } of disks.filter(({ problem }) => problem === undefined)) {
-    const found = await readDescription(path).catch((error: unknown) => {
-      // The plan of the recovery reports it.
-      if (errorCodeOf(error) !== 'store-damaged') throw error;
-      return undefined;
-    });
+    const found = await intactDescription(path);
     if (found !== undefined && found.held === undefined)
       states.push({ stream: found.stream, applied: found.position, takenMs: Math.floor(found.writtenMs) });
   }

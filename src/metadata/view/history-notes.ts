@@ -1,7 +1,7 @@
 // Keeps in memory when the history of the metadata last changed. recovery/history.ts records that.
 //
 // A store without the record answers from its succession record, which every restore of the stream has
-// written. That covers the cluster versions below 6, to which a rebuild can return, and the recoveries of
+// written. That covers the cluster versions below 6, to which a backup can return, and the recoveries of
 // earlier releases. Neither an upgrade nor its finalization writes the record, so neither changes the answer.
 
 import { HISTORY, type History } from '../records/kinds.ts';

@@ -39,7 +39,7 @@
 
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
-import { VERSION_4, VERSION_6 } from '../../contracts/cluster-version.ts';
+import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import type { BucketRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import { assert } from '../../base/core/assert.ts';
 import { NULL_VERSION, versionIdBytes, writeTimeMs, type WriteId } from '../../base/core/ids.ts';
@@ -111,8 +111,8 @@ export interface RebuildPlan {
   readonly completesUploads: boolean;
   /** A date after this time was made by a wrong clock. */
   readonly nowMs: number;
-  /** The disks show that the cluster was finalized. Default false. */
-  readonly wasFinalized?: boolean;
+  /** As the disks show it. Absent: the upgrade was not finalized. */
+  readonly clusterVersion?: number | undefined;
   /** Replaces the cluster record of the backup. */
   readonly layout?: ClusterRecord | undefined;
 }
@@ -274,8 +274,8 @@ class MetadataRebuild {
 
   async run(): Promise<RebuildReport> {
     // The version in a backup replaces this one, so that a later one is still refused.
-    if (this.#plan.wasFinalized === true)
-      await this.#filler.put(VERSION_SUBJECT, encodeRecord({ v: 1, version: VERSION_4 }));
+    const { clusterVersion: version } = this.#plan;
+    if (version !== undefined) await this.#filler.put(VERSION_SUBJECT, encodeRecord({ v: 1, version }));
     const { stream, copy, layout } = this.#plan;
     this.#replay = stream && (await StreamReplay.open(stream, copy?.summary, this.#plan));
     await this.#copied?.load();

@@ -49,6 +49,8 @@ const DESCRIPTION = fields(
     held: text,
     /** The writes of that history began before this time. It is written from cluster version 5 on. */
     endedMs: time,
+    /** Written from cluster version 6 on. A rebuild without a backup has no other source for it. */
+    clusterVersion: count,
   },
 );
 

@@ -10,7 +10,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { isPredastoreError, messageOf, systemCodeOf } from '../../../base/core/errors.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import type { Disk } from '../../../storage/disks/disk.ts';
-import { VERSION_5 } from '../../../contracts/cluster-version.ts';
+import { VERSION_5, VERSION_6 } from '../../../contracts/cluster-version.ts';
 import { DESCRIPTION_DELAY_MS, writeDescription, type DiskDescription } from './disk-description.ts';
 import { checkHistory, historyEndMs, unknownKeysText, type HistoryCheckParts } from './history-check.ts';
 import type { NotedPositions } from './noted-positions.ts';
@@ -22,7 +22,7 @@ const REPORTED_FAILURES = 10;
 /** The facts about the node that the description of each disk contains. */
 export type NodeFacts = Omit<
   DiskDescription,
-  'disk' | 'writtenMs' | 'stream' | 'position' | 'positionMs' | 'held' | 'endedMs'
+  'disk' | 'writtenMs' | 'stream' | 'position' | 'positionMs' | 'held' | 'endedMs' | 'clusterVersion'
 >;
 
 export interface HistoriesParts extends HistoryCheckParts {
@@ -158,7 +158,9 @@ export class DiskHistories {
     const { metadata, positions, facts, clock } = this.#parts;
     const { point } = metadata.lineage;
     if (this.#noting !== undefined || point === undefined) return;
-    const now = { ...facts(), ...point, writtenMs: clock.nowMs() };
+    const clusterVersion = this.#parts.clusterVersion();
+    const versioned = clusterVersion >= VERSION_6 && { clusterVersion };
+    const now = { ...facts(), ...point, ...versioned, writtenMs: clock.nowMs() };
     const due = disks.flatMap((disk) => {
       const description = this.#nextDescription(disk, { ...now, disk: disk.id });
       return description === undefined ? [] : { disk, description };

@@ -41,7 +41,7 @@ const SECTIONS: Readonly<Record<string, readonly [string, string]>> = {
   ],
   'cluster-version': [
     'The cluster version of the recovered metadata',
-    'The nodes refuse the features of later versions. If you had finalized the upgrade, run "predastore upgrade finalize" again.',
+    'The nodes refuse the features of later versions. If you had finalized the upgrade, run "predastore upgrade finalize" again before clients write.',
   ],
   originals: [
     'Snapshots with the objects of the backup that later writes have replaced',

@@ -119,7 +119,7 @@ async function search(
   }
 }
 
-/** A backup has the cluster version of its time, and shards show only that the upgrade was once finalized. */
+/** A backup has the cluster version of its time, and the disks record none below version 6. */
 async function earlierClusterVersion({ calls, node }: Cluster): Promise<readonly Finding[]> {
   const answer = await calls.ask<ReplyOf<'AdminStatus'>>(node, 'AdminStatus', {});
   if (answer.kind === 'silent') throw new CommandError(EXIT.failed, answer.reason);

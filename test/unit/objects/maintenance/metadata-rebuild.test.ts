@@ -34,9 +34,9 @@ import {
 
 useRebuildBench();
 
-test.each([false, true])('a rebuild is finalized only if the disks show that: %s', async (wasFinalized) => {
-  await rebuildMetadata({ seals, view, nodes: new Set(NODES), completesUploads: false, wasFinalized });
-  expect(view.decoded.isFinalized).toBe(wasFinalized);
+test.each([undefined, 4, 6])('a rebuild has the cluster version of the disks: %s', async (clusterVersion) => {
+  await rebuildMetadata({ seals, view, nodes: new Set(NODES), completesUploads: false, clusterVersion });
+  expect(view.decoded.version?.record.version).toBe(clusterVersion);
 });
 
 test('the last write of a key wins, and its bucket is restored under its name', async () => {

@@ -274,6 +274,10 @@ test('the golden description of a held disk can still be read', async () => {
   expect(endedMs).toBe(writtenMs + 60_000);
 });
 
+test('the golden description with a cluster version can still be read', async () => {
+  expect(await readDescription('test/golden/disks/versioned')).toMatchObject({ clusterVersion: 6 });
+});
+
 test('the golden positions can still be read', async () => {
   const golden = 'test/golden/disks/described';
   const description = await readDescription(golden);
