@@ -47,6 +47,12 @@ export class Clients {
     );
   }
 
+  /** Lets the observer check its invariants, and add to its notes. */
+  async observe(): Promise<void> {
+    const addresses = this.#site.hosts.filter(({ isReady }) => isReady).map(({ machine }) => machine.address);
+    await this.do(({ observer }) => observer.act(addresses));
+  }
+
   /** Throws if the history so far breaks a promise. */
   async check(): Promise<void> {
     const violations = await this.do((workload) => workload.check());

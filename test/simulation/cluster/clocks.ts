@@ -66,7 +66,7 @@ export async function awaitRules(context: Context): Promise<void> {
 }
 
 /** The nodes run for that long without any event. */
-async function runIdle({ site, clients }: Context, durationMs: number): Promise<void> {
+export async function runIdle({ site, clients }: Context, durationMs: number): Promise<void> {
   await clients.do((workload) => workload.pause());
   await site.time.sleep(RULES_RUN_MS);
   site.note(`the nodes run for ${durationMs / DAY_MS} days`);

@@ -1,11 +1,13 @@
 // Losses beyond what the verdict promises to survive, for which the manual says what remains. Each first
 // creates a state in which the recovery has to choose between several sources.
 
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
+import { DESCRIPTION_FILE } from '../../../src/cluster/disks/history/disk-description.ts';
 import { needing, type Action, type Context } from './context.ts';
 import { failViewForGood } from './damage/bad-sectors.ts';
 import { cutPower, endOutages, loseShardDisk, LOSSES, loseWhileOff, mirrorsOf } from './faults.ts';
 import { DATA_DIRECTORY, type Host } from './host.ts';
+import { checkRecovery, isFinalized } from './follow-recovery.ts';
 import { recoverWithOutages } from './recovery-outages.ts';
 import { asksForRecovery } from './recovery-steps.ts';
 import { SECOND_CLASS, type Shape } from './shapes.ts';
@@ -17,6 +19,7 @@ const VIEW_LAG_MS = 6_000;
 const PARTIAL_START_MS = 15_000;
 /** The share of thorough runs for a disaster whose faults show at once. */
 const RARELY = 0.1;
+const BACKUPS = 'metadata-copies';
 const NO_PARITY = '--copies 1';
 
 /** Each returns undefined if it does not apply to the cluster. */
@@ -79,6 +82,19 @@ export const LOSSY: Disasters = {
   'all metadata is lost after copies have moved to a weaker class': needing(
     { fits: (shape) => shape.machines === 1 && hasScratchClass(shape), code: '2+1', thorough: RARELY },
     loseAllMetadata,
+  ),
+  'all metadata is lost, with every backup': needing(
+    { fits: ({ classLayouts }) => !classLayouts, weight: 0.4 },
+    loseEveryBackup,
+  ),
+  'every machine is restored from its archives': needing({ weight: 0.4 }, (context) =>
+    goBack(context, archiveMachines),
+  ),
+  'every virtual machine is rolled back': needing({ weight: 0.4 }, (context) =>
+    goBack(context, snapshotMachines),
+  ),
+  'one backup is restored twice': needing({ weight: 0.4 }, (context) =>
+    goBack(context, context.chance.pick([archiveMachines, snapshotMachines, copyMetadataBackup]), 2),
   ),
   'no view can be read any more': needing(
     { weight: 0.4, thorough: RARELY, hasSmallLimits: true },
@@ -237,6 +253,86 @@ async function loseAllMetadata(context: Context): Promise<void> {
   await recoverWithOutages(context);
 }
 
+/** Only the descriptions of the disks still have the cluster version, and some runs lose those too. */
+async function loseEveryBackup(context: Context): Promise<void> {
+  const { site, chance } = context;
+  const keepsDescriptions = chance.chance(0.6);
+  await writeUntilPowerCut(context);
+  loseEverywhere(context, ['nats', 'view', BACKUPS]);
+  loseMirrors(context);
+  for (const host of keepsDescriptions ? [] : site.hosts)
+    for (const path of [DATA_DIRECTORY, ...host.disks].flatMap((disk) => host.machine.files.filesBelow(disk)))
+      if (basename(path) === DESCRIPTION_FILE) loseWhileOff({ ...context, host }, path);
+  await recoverWithOutages(context);
+  if (keepsDescriptions && !(await isFinalized(site)))
+    throw new Violation('the rebuild has lowered the cluster version, although the disks had it');
+}
+
+/** Takes a backup. The result puts it back while the machines are off, and returns the options of `recover`. */
+type Backup = (context: Context) => Promise<() => readonly string[]>;
+
+/** Between two restores, the observer is told things that the second one must not give another meaning. */
+async function goBack(context: Context, takeBackup: Backup, times = 1): Promise<void> {
+  const { site, clients, operator, chance } = context;
+  const keepsShards = takeBackup === copyMetadataBackup;
+  await writeBeforeBackup(context, { keepsShards });
+  const restore = await takeBackup(context);
+  await writeUntilPowerCut(context);
+  await recoverWithOutages(context, { flags: restore() });
+  for (let done = 1; done < times; done += 1) {
+    await operator.settle();
+    await checkRecovery(context);
+    // An acceptance deletes shards, which only a backup of the machines brings back.
+    if (!keepsShards && chance.chance(0.5)) await operator.recovery.endHolds();
+    await clients.observe();
+    for (const host of site.hosts) cutPower({ ...context, host });
+    await recoverWithOutages(context, { flags: restore() });
+  }
+}
+
+/** "Back up the data directories" of docs/guide/backups.md, and steps 2 and 3 of their restore. */
+const archiveMachines: Backup = async (context) => {
+  const { site, checks, operator } = context;
+  await Promise.all(site.hosts.map((host) => site.within(`${host.name} stops`, host.stop())));
+  const archives = site.hosts.flatMap(({ machine, disks }) =>
+    [DATA_DIRECTORY, ...disks].map((path) => ({ machine, path, archive: machine.files.save(path) })),
+  );
+  for (const host of site.hosts) host.start();
+  await operator.settle();
+  return () => {
+    for (const { machine, path, archive } of archives) {
+      machine.files.restore(path, archive);
+      checks.noteDamage(machine, 'lost');
+    }
+    return [];
+  };
+};
+
+/** The nodes run meanwhile. After a rollback, no file shows that it is a copy. */
+const snapshotMachines: Backup = async ({ site, checks }) => {
+  const snapshots = site.hosts.flatMap(({ machine }) =>
+    machine.files.disks.map((disk) => ({ machine, rollBack: disk.snapshot() })),
+  );
+  return () => {
+    for (const { machine, rollBack } of snapshots) {
+      rollBack();
+      checks.noteDamage(machine, 'lost');
+    }
+    return [];
+  };
+};
+
+/** "Go back to a backup" of docs/guide/recovery.md. */
+const copyMetadataBackup: Backup = async ({ site, host: { machine, nodeDirectory } }) => {
+  await site.insist('backups', 'start');
+  await site.time.sleep(VIEW_LAG_MS);
+  const backups = machine.files.filesBelow(join(nodeDirectory, BACKUPS));
+  const newest = backups.findLast((path) => path.endsWith('.copy'))!;
+  const path = `/backup/metadata/${basename(newest)}`;
+  for (const host of site.hosts) host.machine.files.restore(path, machine.files.save(newest));
+  return () => ['--rebuild', '--backup', path];
+};
+
 /** Unless the stream or a mirror has every record, the nodes have to ask for a recovery. */
 async function failEveryView(context: Context): Promise<void> {
   const { site, chance } = context;
@@ -284,22 +380,24 @@ async function copyToSecondClass({ site, clients }: Context): Promise<void> {
 }
 
 /** The shards of what the clients have deleted until now may still exist at the recovery. */
-async function writeBeforeBackup(context: Context): Promise<void> {
+async function writeBeforeBackup(context: Context, loss = { keepsShards: true }): Promise<void> {
   if (context.isThorough) await context.clients.do(({ dated }) => dated.add());
   await context.clients.do((workload) => workload.pause());
-  await context.clients.do(({ dated }) => dated.prepareForBackup());
+  await context.clients.do(({ dated }) => dated.prepareForBackup(loss));
   await context.site.time.sleep(VIEW_LAG_MS);
-  await context.clients.do(({ recovery }) => recovery.noteBackup());
+  await context.clients.do(({ recovery }) => recovery.noteBackup(loss));
 }
 
 /** Every machine loses power, in half of the runs while requests are under way. */
 async function writeUntilPowerCut(context: Context): Promise<void> {
   const { site, clients, chance } = context;
   await clients.do(({ dated }) => dated.changeAfterBackup());
+  await clients.observe();
   await writeBriefly(context);
   await site.time.sleep(chance.pick([1_000, VIEW_LAG_MS]));
   if (context.isThorough) await clients.do(({ dated }) => dated.check());
   await clients.do(({ recovery }) => recovery.listBeforeLoss());
+  await clients.do(({ observer }) => observer.change());
   if (chance.chance(0.5)) {
     await clients.do((workload) => workload.run());
     await site.time.sleep(50 * chance.fraction());

@@ -1,10 +1,16 @@
-// The steps of docs/guide/recovery.md, as the operator takes them.
+// The steps of docs/guide/recovery.md, as the operator takes them. After the start, the operator runs only the
+// commands that the report or a refusal prints.
 
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import type { Host } from './host.ts';
 import type { Site } from './site.ts';
+import type { Report } from './workload/dated-cases.ts';
 
-type ReopenedUpload = Readonly<Record<'bucket' | 'key' | 'upload_id', string> & { locked: boolean }>;
+type ReopenedUpload = Readonly<
+  Record<'bucket' | 'key' | 'upload_id', string> & { locked: boolean; left_open?: string }
+>;
+
+const COMPLETE_ALL = 'recovery complete --all';
 
 interface RecoveryOptions {
   readonly flags?: readonly string[];
@@ -59,28 +65,48 @@ export class RecoverySteps {
     return plans;
   }
 
-  /** Whether the last recovery awaits its acceptance, and each `bucket/key` that its reports put in doubt. */
-  async readRecovery(): Promise<{ isProvisional: boolean; named: ReadonlySet<string> }> {
+  /** Step 5. */
+  async readReport(): Promise<Report> {
     this.#readReports();
-    const isProvisional = await this.isHeldBy('recovery');
-    if (isProvisional)
-      for (const { bucket, key } of await this.#reopenedUploads()) this.#named.add(`${bucket}/${key}`);
-    return { isProvisional, named: this.#named };
+    const linesOf = async (action: string) =>
+      (await this.#site.insist('recovery', action)).stdout.split('\n');
+    const lines = await linesOf('status');
+    if (prints({ lines }, 'recovery expiring')) lines.push(...(await linesOf('expiring')));
+    for (const { bucket, key } of await this.#reopenedUploads()) this.#named.add(`${bucket}/${key}`);
+    return { lines, named: this.#named };
   }
 
-  /** Completes the reopened uploads that `selects` chooses. */
-  async completeUploads(selects: (upload: ReopenedUpload) => boolean): Promise<void> {
-    for (const upload of (await this.#reopenedUploads()).filter(selects)) {
-      this.#noteRemedy('recovery complete');
-      await this.#site.insist('recovery', 'complete', '--upload', upload.upload_id, '--yes');
-    }
+  /** Runs the command if the report prints it. */
+  async follow(report: Report, command: string): Promise<void> {
+    if (!prints(report, command)) return;
+    this.#noteRemedy(command);
+    await this.#site.insist(...command.split(' '));
+  }
+
+  /** Aborts the reopened uploads whose owners disown them, and completes all others. Returns the aborted ones. */
+  async endUploads(
+    report: Report,
+    isDisowned: (upload: ReopenedUpload) => boolean,
+  ): Promise<readonly ReopenedUpload[]> {
+    const site = this.#site;
+    if (!prints(report, COMPLETE_ALL)) return [];
+    const disowned = (await this.#reopenedUploads()).filter((one) => !one.left_open && isDisowned(one));
+    const chosen = disowned.flatMap(({ upload_id: id }) => ['--upload', id]);
+    if (chosen.length > 0) await site.insist('recovery', 'abort', ...chosen, '--yes');
+    this.#noteRemedy(COMPLETE_ALL);
+    // It fails if it keeps an upload, which is then left to its owner.
+    await site.run(site.console!, ...COMPLETE_ALL.split(' '), '--yes');
+    return disowned;
   }
 
   /** Accepts a provisional recovery and held orphans, so that the cluster deletes again. */
   async endHolds(): Promise<void> {
+    const site = this.#site;
     if (!(await this.isHeldBy('recovery'))) return this.#acceptOrphans();
     this.#noteRemedy('recovery accept');
-    await this.#site.insist('recovery', 'accept', '--yes', '--keep-uploads');
+    const accept = ['recovery', 'accept', '--yes'];
+    const { code, stderr } = await site.run(site.console!, ...accept);
+    if (code !== 0) await site.insist(...accept, ...(stderr.match(/--keep-uploads/) ?? []));
   }
 
   /** A held disk has two remedies. Giving its shards up loses data unless a recovery has read them. */
@@ -130,6 +156,11 @@ export class RecoverySteps {
       ...peers.flatMap(({ machine }) => ['--peer', machine.address]),
     ];
   }
+}
+
+/** Whether the report recommends this command of `predastore`. */
+export function prints({ lines }: Pick<Report, 'lines'>, command: string): boolean {
+  return lines.some((line) => line.includes(`"predastore ${command}"`));
 }
 
 export function asksForRecovery({ recentLog }: Host): boolean {

@@ -8,7 +8,7 @@ import type { Context } from './context.ts';
 import { LOSSY, RECOVERABLE } from './disasters.ts';
 import { DiskChecks } from './disk-checks.ts';
 import { LOSSES, LOSSES_OF_SHARDS, endOutages, OUTAGES } from './faults.ts';
-import { followRecovery } from './follow-recovery.ts';
+import { followRecovery, observeBeforeLoss, requireNoLoss } from './follow-recovery.ts';
 import { DATA_DIRECTORY, type Host } from './host.ts';
 import { Operator } from './operator.ts';
 import { drawPlan, type Choices, type Plan, type Situation, type Table } from './plan.ts';
@@ -123,6 +123,7 @@ export class Scenario {
       await this.#createState(situation);
       await this.#episode(situation);
       await this.#operator.settle();
+      if (situation.table === RECOVERABLE) await requireNoLoss(this.#context(site.hosts[0]!));
     }
     if (main.table === LOSSY) await followRecovery(this.#context(site.hosts[0]!));
     else await this.#readAfterGrace();
@@ -162,9 +163,12 @@ export class Scenario {
     if (table === RECOVERABLE) {
       // A recovery may add a write that was refused at its last step, as long as its shards exist.
       await this.#clients.do((workload) => workload.pause());
+      await this.#clients.observe();
+      await this.#clients.observe();
       await this.#untilQuiet();
     }
     if (table === LOSSY) {
+      await observeBeforeLoss(this.#context(this.#site.hosts[0]!));
       await this.#clients.check();
       this.#mayLoseObjects = true;
       await this.#clients.do((workload) => workload.allowInternalErrors());

@@ -20,6 +20,13 @@ const REGRESSIONS = {
     'all metadata is lost',
     // A view that a recovery has completed survives a power cut.
     'every stream is lost, and every view is old',
+    // The recovery is provisional, although no file shows the rollback.
+    'every virtual machine is rolled back',
+    // Sessions end, and snapshot numbers and sequencers ascend, although the stream is the same.
+    'every machine is restored from its archives',
+    'one backup is restored twice',
+    // The rebuild keeps the cluster version, or its report says how to return to that.
+    'all metadata is lost, with every backup',
     // Deleting makes room in spite of these two faults.
     'another program takes the remaining space',
     'the power is cut while space is freed',
@@ -41,6 +48,8 @@ const REGRESSIONS = {
   'three-machines': [
     // A majority of wrong clocks deletes nothing.
     'all clocks have the same error',
+    // Nodes that were rolled back together do not confirm each other's metadata.
+    'every virtual machine is rolled back',
     // The nodes keep their views, and return by themselves.
     'no view can be read during one start',
   ],
@@ -74,7 +83,7 @@ const BASICS = {
   ],
 };
 
-/** Bugs that the set-up shows, that the clients notice, and that the disks show. */
+/** Bugs that the set-up shows, that the clients or the observer notice, and that the disks show. */
 const PLANTED = {
   'unsynced-directories': ['status', /init has not synced/],
   'snapshot-retains-twice': [
@@ -83,6 +92,7 @@ const PLANTED = {
   ],
   'copy-onto-itself-undoes-write': ['clients race for keys and uploads', /no order explains it/],
   'shared-blob-reclaimed': ['commits arrive after the graces', /no declared fault explains that/],
+  'sessions-outlast-recovery': ['every virtual machine is rolled back', /accepts a session/],
 } as const;
 
 /** Returns the results, and the text that says why a seed has failed and how to repeat it. */

@@ -102,6 +102,43 @@ const RECOVERY: Bugs = {
   ],
 };
 
+const HISTORY: Bugs = {
+  // `recover --apply` trusts a data directory that looks like the original, as that of a virtual machine does.
+  'rollback-not-provisional': [
+    ['src/metadata/recovery/rollback-rules.ts', 'if (isRecovered && !isServed) return true;', ''],
+  ],
+  // Sessions outlast a recovery, which has lost their revocations.
+  'sessions-outlast-recovery': [
+    ['src/metadata/tables/revoked-sessions.ts', "this.#parts.view.decoded.history?.id ?? ''", "''"],
+  ],
+  // The counter of the snapshots goes back with the metadata.
+  'snapshot-numbers-repeat': [
+    ['src/metadata/snapshots/snapshot-numbers.ts', 'if (history === undefined) return', 'return'],
+  ],
+  // The sequencer of an event is the sequence of its commit, which a recovery uses again.
+  'sequencers-repeat': [['src/features/events/sequencer.ts', 'BigInt(sinceMs) *', '0n *']],
+  // `recovery complete --all` makes objects of uploads that were abandoned long before.
+  'abandoned-upload-completed': [
+    ['src/features/recovery/reopened-uploads.ts', "isLeft ? 'idle' : undefined", 'undefined'],
+  ],
+  // The report does not name the objects that a lost move or tag exposes to a rule.
+  'report-omits-expiring': [
+    [
+      'src/features/recovery/expiring-versions.ts',
+      "findingOf('expiring', { count,",
+      "findingOf('expiring', { count: 0,",
+    ],
+  ],
+  // A rebuild without a backup returns to cluster version 4.
+  'rebuild-lowers-version': [
+    ['src/cluster/disks/history/disk-histories.ts', 'clusterVersion >= VERSION_6 &&', 'false &&'],
+  ],
+  // The report does not say that the cluster version is lower than before.
+  'report-omits-version': [
+    ['src/tools/cli/commands/recovery.ts', 'return stored < supported ?', 'return false ?'],
+  ],
+};
+
 const VERDICT: Bugs = {
   // A metadata member counts although its replica stores nothing.
   'stopped-replica-counts': [
@@ -132,4 +169,4 @@ const VERDICT: Bugs = {
   'remedy-lacks-argument': [['src/cluster/health/verdict.ts', 'lost discard --all', 'lost discard']],
 };
 
-export const REVERTED_FIXES: Bugs = { ...PROTECTION, ...RECOVERY, ...VERDICT };
+export const REVERTED_FIXES: Bugs = { ...PROTECTION, ...RECOVERY, ...HISTORY, ...VERDICT };

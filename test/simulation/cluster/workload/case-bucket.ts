@@ -2,14 +2,16 @@
 
 import { createHash } from 'node:crypto';
 import type { OperationName, ReplyOf } from '../../../../src/contracts/operations.ts';
-import type { Answer } from './caller.ts';
+import { isDefinite, type Answer } from './caller.ts';
 import { md5Of } from './contents.ts';
 import { ABSENCES } from './reads.ts';
+import { Retries } from './retries.ts';
 import { ACCOUNTS, type Request, type World } from './world.ts';
 
 const [ACCOUNT] = ACCOUNTS;
 /** Each request goes to a random node. */
 const TRIES = 4;
+const TIMEOUT_MS = 120_000;
 
 /** A request was refused, or its outcome is unknown. */
 export class FailedRequest extends Error {
@@ -23,6 +25,8 @@ export class FailedRequest extends Error {
 
 export interface Stored {
   readonly body: Buffer;
+  /** Absent: the key of the bucket's `object`. */
+  readonly Key?: string;
   readonly VersionId?: string | undefined;
   readonly isLocked?: true;
   readonly isStandard?: true;
@@ -35,10 +39,10 @@ export class CaseBucket {
   readonly otherClass: string;
   readonly #world: World;
 
-  constructor(world: World, title: string) {
+  constructor(world: World, title: string, prefix = 'dated') {
     this.#world = world;
     this.title = title;
-    this.name = world.newName('dated');
+    this.name = world.newName(prefix);
     this.object = { Bucket: this.name, Key: 'a' };
     this.otherClass = world.classes[0];
   }
@@ -48,14 +52,29 @@ export class CaseBucket {
   }
 
   async send<Name extends OperationName>(name: Name, request: object, body?: Buffer): Promise<ReplyOf<Name>> {
-    const answer = await this.#ask(name, request, body);
+    const answer = await this.ask(name, request, body);
+    if (answer.reply === undefined) throw new FailedRequest(answer);
+    return answer.reply;
+  }
+
+  /** Repeats a request until it succeeds or is refused. */
+  async answerTo<Name extends OperationName>(name: Name, request: object, body?: Buffer) {
+    let answer!: Answer<ReplyOf<Name>>;
+    const ask = async () => isDefinite((answer = await this.ask(name, request, body)));
+    await new Retries(this.#world, TIMEOUT_MS).until(`${name} of ${this.title}`, ask);
+    return answer;
+  }
+
+  /** Like `send`, but it repeats a request whose outcome is unknown. */
+  async insist<Name extends OperationName>(name: Name, request: object, body?: Buffer) {
+    const answer = await this.answerTo(name, request, body);
     if (answer.reply === undefined) throw new FailedRequest(answer);
     return answer.reply;
   }
 
   /** Sends a request that a lock may refuse to several nodes. */
   async tryEverywhere(name: OperationName, request: object): Promise<void> {
-    for (let tries = 0; tries < TRIES; tries += 1) await this.#ask(name, request);
+    for (let tries = 0; tries < TRIES; tries += 1) await this.ask(name, request);
   }
 
   async kms(request: object): Promise<ReplyOf<'AdminKms'>['keys']> {
@@ -109,8 +128,8 @@ export class CaseBucket {
   }
 
   /** Reads the version, and compares its bytes. */
-  async has({ body, VersionId, isLocked, isStandard }: Stored): Promise<boolean> {
-    const answer = await this.#find('GetObject', { ...this.object, VersionId });
+  async has({ body, Key = this.object.Key, VersionId, isLocked, isStandard }: Stored): Promise<boolean> {
+    const answer = await this.#find('GetObject', { ...this.object, Key, VersionId });
     if (answer === undefined) return false;
     if (answer.bytes?.equals(body) !== true) this.report('it has wrong bytes');
     if (isLocked && answer.reply?.ObjectLockMode !== 'COMPLIANCE') this.report('it has lost its lock');
@@ -121,13 +140,13 @@ export class CaseBucket {
 
   /** Undefined: it does not exist. */
   async #find<Name extends OperationName>(name: Name, request: object) {
-    const answer = await this.#ask(name, request);
+    const answer = await this.ask(name, request);
     if ([...ABSENCES, 'NoSuchUpload', 'NoSuchBucket'].includes(answer.refusal ?? '')) return undefined;
     if (answer.reply === undefined || answer.error !== undefined) throw new FailedRequest(answer);
     return answer;
   }
 
-  #ask<Name extends OperationName>(name: Name, request: object, body?: Buffer) {
+  ask<Name extends OperationName>(name: Name, request: object, body?: Buffer) {
     const digest = body && { ContentMD5: createHash('md5').update(body).digest('base64') };
     const account = name.startsWith('Admin') ? undefined : ACCOUNT;
     return this.#world.ask(name, { ...request, ...digest } as Request<Name>, {

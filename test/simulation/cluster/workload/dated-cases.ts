@@ -6,6 +6,14 @@ import type { CaseBucket } from './case-bucket.ts';
 
 export const NONCURRENT = { NoncurrentVersionExpiration: { NoncurrentDays: 1 } };
 
+/** What the operator has read after a recovery. */
+export interface Report {
+  /** The lines of `predastore recovery status`. */
+  readonly lines: readonly string[];
+  /** Each `bucket/key` that a report lists as lost or in doubt. */
+  readonly named: ReadonlySet<string>;
+}
+
 /** Something that the cluster must keep until a date. */
 export interface Item {
   /** By the true time. Infinity: it must stay. */
@@ -16,8 +24,8 @@ export interface Item {
   readonly mayStay?: true;
   /** A client deletes it, and not a task of the cluster. */
   readonly isDeletedByClient?: true;
-  /** What its owner does after a recovery, before the operator accepts that. `named` is from the report. */
-  readonly redo?: (named: ReadonlySet<string>) => Promise<unknown>;
+  /** What its owner does after a recovery, before the operator accepts that. Only the report can prompt it. */
+  readonly redo?: (report: Report) => Promise<unknown> | undefined;
   /** What its owner does once all data has moved to its class. */
   readonly afterMoves?: () => Promise<unknown>;
   /** What its owner does while the cluster serves the metadata of the backup. */

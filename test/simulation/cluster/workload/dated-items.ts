@@ -3,8 +3,8 @@
 
 import { DAY_MS, systemClock } from '../../../../src/base/platform/clock.ts';
 import { CaseBucket, FailedRequest } from './case-bucket.ts';
-import { DATED_CASES, type Item } from './dated-cases.ts';
-import { CHANGES_AFTER_BACKUP, COPIED_OBJECTS } from './recovery-cases.ts';
+import { DATED_CASES, type Item, type Report } from './dated-cases.ts';
+import { COPIED_OBJECTS, PROTECTIONS_AFTER_BACKUP, WRITES_AFTER_BACKUP } from './recovery-cases.ts';
 import type { World } from './world.ts';
 
 const HOUR_MS = DAY_MS / 24;
@@ -42,8 +42,10 @@ export class DatedItems {
     }
   }
 
-  async prepareForBackup(): Promise<void> {
-    for (const [bucket, prepare] of this.#draw(CHANGES_AFTER_BACKUP, 0.85)) {
+  /** Later writes can return only if the loss `keepsShards`. */
+  async prepareForBackup({ keepsShards }: { readonly keepsShards: boolean }): Promise<void> {
+    const cases = { ...PROTECTIONS_AFTER_BACKUP, ...(keepsShards && WRITES_AFTER_BACKUP) };
+    for (const [bucket, prepare] of this.#draw(cases, 0.85)) {
       const change = await attempt(bucket, () => prepare(bucket));
       if (change !== undefined) this.#afterBackup.set(bucket, change);
     }
@@ -57,9 +59,9 @@ export class DatedItems {
     this.#afterBackup.clear();
   }
 
-  /** Repeats the changes that the recovery has lost. */
-  redo(named: ReadonlySet<string>): Promise<void> {
-    return this.change(({ redo }) => redo?.(named));
+  /** Repeats the changes to which the report points. */
+  redo(report: Report): Promise<void> {
+    return this.change(({ redo }) => redo?.(report));
   }
 
   /** Takes a step with every item. If the step fails, the state of the item is unknown. */

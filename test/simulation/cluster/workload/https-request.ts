@@ -2,7 +2,7 @@
 
 import { request } from 'node:https';
 import { buffer } from 'node:stream/consumers';
-import { signHeaders, type SigningIdentity } from '../../../../src/auth/signer.ts';
+import { createSigner, type SigningIdentity } from '../../../../src/auth/signer.ts';
 
 const PORT = 8443;
 
@@ -17,6 +17,8 @@ export interface HttpsAnswer {
 interface HttpsOptions {
   readonly body?: Buffer | undefined;
   readonly method?: string;
+  /** The service in the scope of the signature. Only S3 takes an unsigned body. */
+  readonly service?: 's3' | 'sts';
   /** Further headers. */
   readonly more?: object;
 }
@@ -26,10 +28,15 @@ export async function httpsRequest(
   identity: SigningIdentity,
   host: string,
   path: string,
-  { body, method = body === undefined ? 'GET' : 'PUT', more = {} }: HttpsOptions = {},
+  { body, method = body === undefined ? 'GET' : 'PUT', service = 's3', more = {} }: HttpsOptions = {},
 ): Promise<HttpsAnswer> {
-  const unsigned = { host: `${host}:${PORT}`, 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD', ...more };
-  const signed = await signHeaders({ method, path, headers: unsigned }, identity, Date.now());
+  const payload = service === 's3' && { 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD' };
+  const unsigned = { host: `${host}:${PORT}`, ...payload, ...more };
+  const signer = await createSigner(identity);
+  const { headers: signed } = await signer.sign(
+    { method, protocol: 'https:', hostname: host, path, headers: unsigned, body },
+    { signingService: service, signingDate: new Date(Date.now()) },
+  );
   const headers = { ...signed, ...(body && { expect: '100-continue', 'content-length': body.length }) };
   const outgoing = request({ host, port: PORT, method, path, headers });
   let hasSentBody = false;

@@ -9,6 +9,7 @@
 //   4. So does a later acknowledged upload, with its lock. Only if another write may have replaced it, or if it
 //      is a multipart upload, may the report name its key instead. A reopened upload can be completed. It
 //      has the newest content of each part, so a client that has sent two at once sends its choice again.
+//      This does not apply if the shards go back together with the metadata.
 
 import type { OperationName } from '../../../../src/contracts/operations.ts';
 import type { Bucket } from './bucket.ts';
@@ -42,14 +43,20 @@ export class RecoveryCheck {
   #atBackup: Listing = new Map();
   #atLoss: Listing = new Map();
   #buckets: readonly Bucket[] = [];
+  #keepsShards = true;
 
   constructor(world: World) {
     this.#world = world;
     this.#retries = new Retries(world, TIMEOUT_MS);
   }
 
+  get hasBackup(): boolean {
+    return this.#backupAt > 0;
+  }
+
   /** Call it while the clients are paused, before the backup is taken. */
-  async noteBackup(): Promise<void> {
+  async noteBackup({ keepsShards }: { readonly keepsShards: boolean }): Promise<void> {
+    this.#keepsShards = keepsShards;
     this.#atBackup = await this.#list();
     this.#backupAt = this.#world.caller.now();
   }
@@ -81,7 +88,7 @@ export class RecoveryCheck {
   /** Completes the multipart uploads again that the recovery has reopened, and reads their objects. */
   async completeUploads(): Promise<void> {
     const world = this.#world;
-    for (const upload of world.uploads) {
+    for (const upload of this.#keepsShards ? world.uploads : []) {
       const { bucket, group, key, completion } = upload;
       if (completion === undefined || completion.endedAt < this.#backupAt || expires(group)) continue;
       // At a key with other writes, the object would replace one that the other checks expect.
@@ -171,7 +178,7 @@ export class RecoveryCheck {
     { recovered, named }: { readonly recovered: Listing; readonly named: ReadonlySet<string> },
   ): Promise<void> {
     const event = uploadOf(place, [id, size]);
-    if (event === undefined || event.beganAt < this.#backupAt) return;
+    if (!this.#keepsShards || event === undefined || event.beganAt < this.#backupAt) return;
     const [write, rivals] = [event.action as Write, rivalsOf(place, event)];
     const isCertain = write.how === 'upload' && (id !== NULL_ID || rivals.length === 0);
     const { objects, latest } = versionsAt(recovered, place);

@@ -140,7 +140,7 @@ async function copyPart(world: World, upload: Upload, from?: Place): Promise<voi
     seeAbsence(world, target, answer);
     if (answer.reply === undefined) return;
     see(world, target, [{ key: target.key, at: target.at, size: source.size }], answer);
-    const rewrites = world.mayBeUnfinalized ? [] : rewrittenSizes(upload, source);
+    const rewrites = rewrittenSizes(upload, source);
     upload.parts.push({ number, size, etag: answer.reply.CopyPartResult.ETag, rewrites });
   };
   const deletes = target.key.startsWith('hot-') && !target.group.isRetired && chance.chance(0.5);

@@ -20,6 +20,7 @@ import { LifecycleCase } from './lifecycle-case.ts';
 import { Load } from './load.ts';
 import { MIXES, type Mix, type MixName } from './mixes.ts';
 import { MODELS, type OperationModel } from './models.ts';
+import { Observer } from './observer.ts';
 import { RareRequests } from './rare-requests.ts';
 import { RecoveryCheck } from './recovery-check.ts';
 import { spellKeys } from './spelled-keys.ts';
@@ -54,6 +55,7 @@ export class Workload {
   readonly dated: DatedItems;
   readonly filler: Filler;
   readonly load: Load;
+  readonly observer: Observer;
   readonly rare: RareRequests;
   readonly recovery: RecoveryCheck;
   readonly #world: World;
@@ -77,6 +79,7 @@ export class Workload {
     this.dated = new DatedItems(this.#world);
     this.filler = new Filler(this.#world);
     this.load = new Load(this.#world, note);
+    this.observer = new Observer(this.#world, connections);
     this.rare = new RareRequests(this.#world, connections);
     this.recovery = new RecoveryCheck(this.#world);
     const all = [

@@ -48,8 +48,6 @@ export class World {
   /** The bucket that most requests go to at the moment, so that they race. */
   focus: Bucket | undefined;
   allowsInternalErrors = false;
-  /** A rebuild from the shards alone lowers the cluster version, and the operator does not finalize again. */
-  mayBeUnfinalized = false;
   /** The most by which a clock is ahead that no majority outvotes. */
   clockAheadMs = 0;
   /** The number of groups for which the last check gave up. */
@@ -208,7 +206,6 @@ export class World {
       readyAt < since && (isFork || !snapshot.mayBeGone(this.fromNow()));
     this.views.splice(0, Infinity, ...this.views.filter(isKept));
     for (const snapshot of this.snapshots) snapshot.mayVanish ||= snapshot.seenAt >= since;
-    this.mayBeUnfinalized = true;
     this.schedules.clear();
     this.kmsKeys.clear();
   }

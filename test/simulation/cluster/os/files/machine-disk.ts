@@ -137,6 +137,22 @@ export class MachineDisk {
     this.#host.mountsChanged();
   }
 
+  /**
+   * Takes a snapshot as a hypervisor does, which has what a power cut would keep. The result puts the disk back
+   * to it, with the same inodes and change times. Call that while the machine is off.
+   */
+  snapshot(): () => void {
+    const medium = this.medium.crash(this.#drawLoss());
+    const inodes = structuredClone(this.#inodes);
+    return () => {
+      this.#host.beforeTampering?.(this.path);
+      this.medium = medium;
+      this.#inodes.clear();
+      for (const [number, inode] of inodes) this.#inodes.set(number, { ...inode });
+      this.#restart(keepEverything);
+    };
+  }
+
   /** Another program takes all but `leftBytes` of the free space. What is freed later can be used again. */
   fill(leftBytes = 0): void {
     this.#fillerBytes = Math.max(0, this.totalBytes - this.#usedBytes - inPages(leftBytes));
@@ -195,10 +211,8 @@ export class MachineDisk {
     return at;
   }
 
-  /** Names have a journal, because the product relies on atomic renames, as every Linux file system allows. */
   cutPower(): void {
-    const loss = lossByChance(new Chance(this.#host.chance.integer(0, 2 ** 31)));
-    this.#restart({ ...loss, journal: true });
+    this.#restart(this.#drawLoss());
   }
 
   /** Runs `action` in `process` once the disk has done a call. */
@@ -310,6 +324,11 @@ export class MachineDisk {
     this.#unsynced.clear();
     this.#usedBytes = 0;
     this.register(this.medium.find('/') as Entry, 0o755, this.#host.nowMs());
+  }
+
+  /** Names have a journal, because the product relies on atomic renames, as every Linux file system allows. */
+  #drawLoss(): Loss {
+    return { ...lossByChance(new Chance(this.#host.chance.integer(0, 2 ** 31))), journal: true };
   }
 
   #restart(loss: Loss): void {
