@@ -1,12 +1,13 @@
 // Checks the text of the project: the width of comments, the files that comments and pages name, and
 // discouraged words. Words are checked in the manual, and in the names, comments and test titles of all
-// TypeScript files.
+// TypeScript files. Messages for operators must count with `counted`, and spell an erasure code as K+M.
 //
 // Usage: node dist/scripts/check/check-prose.js
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { missingPaths } from './named-paths.ts';
+import { uncountedPlurals } from './uncounted-plurals.ts';
 
 const COLUMNS_MAX = 110;
 const COMMENT = /^\s*(\/\/|\/\*|\*)/;
@@ -65,6 +66,13 @@ function commentWordFaults(line: string): string[] {
   return wordFaults(COMMENT.test(line) ? line : (TRAILING_COMMENT.exec(line)?.[0] ?? ''));
 }
 
+function messageFaults(line: string): string[] {
+  return [
+    ...uncountedPlurals(line).map((phrase) => `"${phrase}" is wrong for 1; use counted or countText`),
+    ...(/\bRS\(/.test(line) ? ['spell the erasure code as in "RS 2+1"'] : []),
+  ];
+}
+
 function lineFaults(path: string, faultsOf: (line: string) => string[]): string[] {
   const lines = readFileSync(path, 'utf8').split('\n');
   return lines.flatMap((line, at) => faultsOf(line).map((fault) => `${path}:${at + 1}: ${fault}`));
@@ -82,7 +90,11 @@ function pathFaults(page: string): string[] {
 }
 
 const isTypeScript = (path: string): boolean => path.endsWith('.ts');
+/** The other layers word the errors of protocols, in which S3 fixes the text or only developers read it. */
+const speaksToOperators = (path: string): boolean =>
+  /^src\/(tools|cluster|features|contracts|objects\/maintenance|storage\/disks)\/.*\.ts$/.test(path);
 const faults = [
+  ...SOURCES.filter(speaksToOperators).flatMap((path) => lineFaults(path, messageFaults)),
   ...SOURCES.filter(isTypeScript).flatMap((path) => lineFaults(path, commentFaults)),
   ...[...SOURCES, ...SUPPORT]
     .filter(isTypeScript)

@@ -13,6 +13,7 @@ import { movesOf } from '../storage/placement/shard-moves.ts';
 import { PoolSpace, reserveAt } from '../storage/placement/pool-space.ts';
 import { usesAllDisks, kindPhrase } from '../storage/placement/blob-layout.ts';
 import { Pool } from '../storage/placement/pool.ts';
+import { counted } from '../base/core/amounts.ts';
 import type { StatusCache } from './health/status-cache.ts';
 
 export class DrainCheck {
@@ -55,7 +56,7 @@ export class DrainCheck {
       ? '"predastore rs set"'
       : '"predastore class set" and "class apply"';
     return (
-      `no other node is free to take the shards of ${this.#stranded} stored objects or parts, because their erasure code ${k}+${m} needs ${k + m} nodes or disks${kindPhrase(this.#widest)}. ` +
+      `no other node is free to take the shards of ${counted(this.#stranded, 'stored object or part', 'stored objects or parts')}, because their erasure code ${k}+${m} needs ${counted(k + m, 'node or disk', 'nodes or disks')}${kindPhrase(this.#widest)}. ` +
       `Add a node, or re-encode them with ${commands}`
     );
   }

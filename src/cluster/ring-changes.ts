@@ -24,6 +24,7 @@ import type { MetadataPlane } from '../metadata/metadata-store.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import type { StatusCache } from './health/status-cache.ts';
 import type { Survey } from '../objects/survey/survey.ts';
+import { counted } from '../base/core/amounts.ts';
 import type { ClusterRing } from './cluster-ring.ts';
 import type { ClusterLayout } from './layout/cluster-layout.ts';
 import { describeMembers } from './layout/describe-members.ts';
@@ -218,7 +219,9 @@ export class RingChanges {
       if (isSettled || record.nodes.some((node) => node.id === id)) return record;
       return { ...record, nodes: [...record.nodes, member].sort((a, b) => a.id - b.id) };
     });
-    throw invalidRequest(`${named} shards arrived on node ${id} during its removal: ${REMEDIES.draining}`);
+    throw invalidRequest(
+      `${counted(named, 'shard')} arrived on node ${id} during its removal: ${REMEDIES.draining}`,
+    );
   }
 
   async #requireEmpty(id: NodeId): Promise<void> {
@@ -227,7 +230,7 @@ export class RingChanges {
     const check = state === 'draining' ? new DrainCheck(id, record) : undefined;
     const named = (await this.#count(check)).get(id) ?? 0;
     if (named === 0) return;
-    const shards = `${named} shards are on node ${id}`;
+    const shards = `${counted(named, 'shard is', 'shards are')} on node ${id}`;
     if (check?.obstacle !== undefined)
       throw invalidRequest(`${shards}, and its drain cannot finish: ${check.obstacle}`);
     throw invalidRequest(

@@ -17,6 +17,7 @@ import { hasBytes } from '../../storage/placement/stripes.ts';
 import type { BlobLayout } from '../../storage/placement/blob-layout.ts';
 import { Pool, type PlacementRing } from '../../storage/placement/pool.ts';
 import { classLayoutsOf } from '../../storage/placement/wanted-layout.ts';
+import { counted } from '../../base/core/amounts.ts';
 import { readDescription } from './history/disk-description.ts';
 
 /** Later commits come only from paused writers, and are left to the periodic sweep. */
@@ -68,7 +69,7 @@ export function clusterLink(
       const { slots } = poolWith(Math.max(1, disks), undefined);
       if (slots >= width()) return undefined;
       const { dataShards, parityShards } = config.erasure;
-      return `the cluster has ${slots} disks, and the erasure code ${dataShards}+${parityShards} needs ${width()}`;
+      return `the cluster has ${counted(slots, 'disk')}, and the erasure code ${dataShards}+${parityShards} needs ${width()}`;
     },
     whyTooFewOfKind: (kind, disks) => {
       if (ring.members.get(self)?.state !== 'active') return undefined;
@@ -76,7 +77,7 @@ export function clusterLink(
       const wider = classLayoutsOf(config).find(({ diskKind, k, m }) => diskKind === kind && k + m > slots);
       return (
         wider &&
-        `the cluster has ${slots} ${kind} disks, and the storage class ${wider.name} needs ${wider.k + wider.m}`
+        `the cluster has ${counted(slots, `${kind} disk`)}, and the storage class ${wider.name} needs ${wider.k + wider.m}`
       );
     },
     whyLessTolerant: (kind, disks) => {

@@ -11,6 +11,7 @@ import { failed, found, ok, warning, type Check } from './check.ts';
 import { PROBE_FILE_PREFIX } from './fsync-latency.ts';
 import { shellQuoted } from '../../base/core/text.ts';
 import { isSystemEntry } from '../../storage/data-directory/system-entries.ts';
+import { counted } from '../../base/core/amounts.ts';
 
 /** A store may have millions of files, so the check takes a sample from every directory. */
 const ENTRIES_PER_DIRECTORY_MAX = 200;
@@ -89,7 +90,10 @@ export async function checkDirectory(path: string, user: Account): Promise<Check
   }
   if ((top.mode & 0o002) !== 0)
     return warning('files', `Every user can write to ${path}.`, `Run \`chmod 700 ${shellQuoted(path)}\`.`);
-  return ok('files', `User ${user.name} can use the ${count} entries of ${path} that were sampled.`);
+  return ok(
+    'files',
+    `User ${user.name} can use the ${counted(count, 'sampled entry', 'sampled entries')} of ${path}.`,
+  );
 }
 
 function isUsable(path: string, stats: Stats, user: Account): Promise<boolean> {

@@ -1,10 +1,8 @@
 // Phrases that the health verdict shares with other messages, and their singular and plural forms.
 
-export const MEMBERS_CHANGING = 'The metadata members are changing.';
+export { counted } from '../../base/core/amounts.ts';
 
-export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`;
-}
+export const MEMBERS_CHANGING = 'The metadata members are changing.';
 
 export function nodeList(ids: readonly number[]): string {
   return `${ids.length === 1 ? 'node' : 'nodes'} ${ids.join(', ')}`;

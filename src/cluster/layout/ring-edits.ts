@@ -10,6 +10,7 @@ import { STORAGE_CLASS_DEFAULT, type ClassSettings } from '../../contracts/stora
 import type { NodeId } from '../../base/core/ids.ts';
 import { Pool } from '../../storage/placement/pool.ts';
 import { classLayoutsOf, type WantedLayout } from '../../storage/placement/wanted-layout.ts';
+import { counted } from '../../base/core/amounts.ts';
 import { narrowerCodeAdvice } from '../reencoding/narrower-code.ts';
 import { withMachineDomains } from './machine-domains.ts';
 import { byCapacity, reweighed } from './weights.ts';
@@ -104,7 +105,10 @@ function requireEnoughNodes(before: Pool, after: Pool, layout: WantedLayout, { i
   const active = after.active.length;
   const scope = kind === undefined ? '' : ` for the storage class ${name} (${kind})`;
   if (slots < k + m) {
-    const left = slots === active ? `${active} active nodes` : `${slots} disks on ${active} active nodes`;
+    const left =
+      slots === active
+        ? counted(active, 'active node')
+        : `${counted(slots, 'disk')} on ${counted(active, 'active node')}`;
     const advice = narrowerCodeAdvice(layout, slots, force);
     const choice = advice === undefined ? '' : `, or ${advice}`;
     throw invalidRequest(

@@ -28,6 +28,7 @@ import {
   writeRecord,
   type StopOptions,
 } from '../../storage/data-directory/process-record.ts';
+import { counted } from '../../base/core/amounts.ts';
 
 const READY_POLL_MS = 50;
 /** After this many exits before the server was ever ready, the supervisor gives up. */
@@ -244,7 +245,7 @@ export class NatsSupervisor {
     const { findStoreDamage } = await import('./store-damage.ts');
     const damage = await findStoreDamage(directory, clock);
     if (damage?.stopsMetadata !== true)
-      throw await this.#unsuitable(`ended ${this.#exits} times (${this.#lastEnding})`);
+      throw await this.#unsuitable(`ended ${counted(this.#exits, 'time')} (${this.#lastEnding})`);
     throw new PredastoreError(
       'store-damaged',
       `nats-server cannot load its store in ${directory} (${damage.reason}). Stop the node, run "predastore recover --apply", and start it (docs/guide/recovery.md).`,

@@ -4,6 +4,7 @@
 import { natsNodes, type Config, type NatsNode } from '../../contracts/config/config.ts';
 import { highestParity } from '../../storage/placement/wanted-layout.ts';
 import { groupBy } from '../../base/core/maps.ts';
+import { counted } from '../../base/core/amounts.ts';
 
 /** Three replicas tolerate one failure. A cluster with enough servers never has fewer. */
 const REPLICAS_MIN = 3;
@@ -86,7 +87,7 @@ function noticeOfParity(config: Layout): string | undefined {
   const remedy =
     replicas === REPLICAS_MAX
       ? `JetStream allows no more than ${REPLICAS_MAX} replicas`
-      : `${needed} NATS servers with ${needed} replicas would tolerate ${failuresTolerated(needed)}`;
+      : `${needed} NATS servers with ${counted(needed, 'replica')} would tolerate ${failuresTolerated(needed)}`;
   return `objects tolerate the loss of ${parityShards} of their shards, but the metadata tolerates only ${tolerated} of its ${replicas} NATS servers failing: ${remedy}`;
 }
 

@@ -4,6 +4,7 @@ import type { BackupFile } from '../../objects/recovery/backup-directory.ts';
 import type { BackupRestoreReport, ReplayReport } from '../../objects/recovery/metadata-rebuild.ts';
 import type { NamedKeys } from '../../objects/recovery/name-list.ts';
 import type { KeptOriginals } from '../../objects/recovery/replaced-objects.ts';
+import { counted } from '../../base/core/amounts.ts';
 import type { CompletionReport } from './complete-view.ts';
 import type { ShardMetadataReport } from './shard-metadata.ts';
 
@@ -36,7 +37,11 @@ export function describeCompletion(report: CompletionReport): string {
       [open, 'uploads got parts and are open, though they may have been completed: complete or abort each'],
       [leftOut, 'keys have a write that is left out, because it failed, or was replaced or deleted'],
     ]),
-    ...(relocated > 0 ? [`${relocated} records now name the places to which their shards had moved.`] : []),
+    ...(relocated > 0
+      ? [
+          `${counted(relocated, 'record now names', 'records now name')} the places to which the shards had moved.`,
+        ]
+      : []),
   ].join('\n');
 }
 
@@ -51,8 +56,8 @@ function describeShards(report: Omit<ShardMetadataReport, 'refusedCopies'>): rea
     [report.damagedBytes, 'bytes of sidecars are damaged'],
   ];
   return [
-    `${shards} shards of node${nodes.length === 1 ? '' : 's'} ${nodes.join(', ')}: ` +
-      `${buckets} buckets, ${objects} objects, ${versions} older versions, ${uploads} open uploads with ${parts} parts.`,
+    `${counted(shards, 'shard')} of node${nodes.length === 1 ? '' : 's'} ${nodes.join(', ')}: ` +
+      `${counted(buckets, 'bucket')}, ${counted(objects, 'object')}, ${counted(versions, 'older version')}, ${counted(uploads, 'open upload')} with ${counted(parts, 'part')}.`,
     ...report.partialNodes.map(
       (id) =>
         `A disk of node ${id} was not read, so objects that are only on it may be missing. Mount it if you can, and run this command again.`,
@@ -88,7 +93,7 @@ function describeShards(report: Omit<ShardMetadataReport, 'refusedCopies'>): rea
 function describeReplayed({ isOutdated, changes, uncommitted, undeleted }: ReplayReport): readonly string[] {
   if (isOutdated) return ['The truncated stream is older than the backup or the shards, and was not used.'];
   return [
-    `The truncated stream added ${changes} changes, which are not counted above. Of its time, snapshots and changes of the ring are lost, and aborted uploads may be open again.`,
+    `The truncated stream added ${counted(changes, 'change')}, which the counts above omit. Of its time, snapshots and changes of the ring are lost, and aborted uploads may be open again.`,
     ...describeLists([
       [
         uncommitted,
@@ -122,8 +127,8 @@ function describeCopied(copied: BackupRestoreReport): readonly string[] {
     [copied.unproven, 'objects are empty or share their bytes, and are back even if they were deleted'],
   ];
   return [
-    `The counts above are added to the backup of node ${node} of ${new Date(takenMs).toISOString()}, ${records} records up to change ${applied} (${path}).`,
-    `Of the backup, ${copied.replacedSince} objects were replaced since, ${copied.droppedVersions} older versions and ${copied.droppedParts} parts are gone.`,
+    `The counts above are added to the backup of node ${node} of ${new Date(takenMs).toISOString()}, ${counted(records, 'record')} up to change ${applied} (${path}).`,
+    `Of the backup, ${counted(copied.replacedSince, 'object was', 'objects were')} replaced since, ${counted(copied.droppedVersions, 'older version')} and ${counted(copied.droppedParts, 'part')} are gone.`,
     ...describeSnapshots(copied.snapshots),
     ...describeLists(lists),
   ];
@@ -164,11 +169,13 @@ export function describeCopies(copies: readonly BackupFile[], nowMs: number): st
   const [newest] = copies;
   if (newest === undefined) return 'no metadata backups';
   const { takenMs, applied, records } = newest;
-  return `${copies.length} metadata backups, the newest ${agoText(nowMs - takenMs)} old: ${records} records up to change ${applied}`;
+  return `${counted(copies.length, 'metadata backup')}, the newest ${agoText(nowMs - takenMs)} old: ${counted(records, 'record')} up to change ${applied}`;
 }
 
 function agoText(ageMs: number): string {
   const minutes = Math.max(0, Math.round(ageMs / 60_000));
-  if (minutes < 120) return `${minutes} minutes`;
-  return minutes < 48 * 60 ? `${Math.round(minutes / 60)} hours` : `${Math.round(minutes / 1440)} days`;
+  if (minutes < 120) return counted(minutes, 'minute');
+  return minutes < 48 * 60
+    ? counted(Math.round(minutes / 60), 'hour')
+    : counted(Math.round(minutes / 1440), 'day');
 }

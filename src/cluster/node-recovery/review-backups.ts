@@ -8,6 +8,7 @@ import { systemFiles } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { BackupDirectory } from '../../objects/recovery/backup-directory.ts';
 import { verifyBackup, type VerifiedBackup } from '../../objects/recovery/backup-loader.ts';
+import { counted } from '../../base/core/amounts.ts';
 import { recoveryFile } from './recovery-request.ts';
 import { copiesOf, diskStatesOf, type StoppedNode } from './shard-metadata.ts';
 import { refusal, type Review } from './review.ts';
@@ -73,7 +74,7 @@ export async function bestBackup(
   if (best === undefined) return undefined;
   const { takenMs, records, applied } = best.summary;
   found.push(
-    `a backup of ${new Date(takenMs).toISOString()} with ${records} records up to change ${applied}: ${best.path}`,
+    `a backup of ${new Date(takenMs).toISOString()} with ${counted(records, 'record')} up to change ${applied}: ${best.path}`,
   );
   found.push(
     ...datedLater(

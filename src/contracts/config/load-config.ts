@@ -26,6 +26,7 @@ import { CONFIG_FILE, SETTINGS } from './settings/config-file.ts';
 import { spinifexNotices } from './spinifex-keys.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import { openTextFile, readSecretFile, textIn } from '../../base/platform/text-file.ts';
+import { counted } from '../../base/core/amounts.ts';
 
 /** Configuration files are handwritten, so a larger file is probably the wrong one. */
 const CONFIG_BYTES_MAX = 1024 * 1024;
@@ -216,7 +217,7 @@ function checkStorage({ file, nodes, erasure, clusterId }: Topology): void {
   if (clusterId === undefined && stores.length < dataShards + parityShards) {
     refuseConfig(
       `${file}: [rs]`,
-      `data + parity is ${dataShards + parityShards} but there are ${stores.length} storage nodes`,
+      `data + parity is ${dataShards + parityShards} but there ${stores.length === 1 ? 'is' : 'are'} ${counted(stores.length, 'storage node')}`,
       'Add [[storage]] entries or lower data or parity: every shard of an object needs a node of its own.',
     );
   }

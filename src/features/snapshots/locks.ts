@@ -14,6 +14,7 @@ import { controls, requireOnAll, type SnapshotCaller } from './caller.ts';
 import { noSuchSnapshot } from './find-snapshot.ts';
 import type { SnapshotService } from './snapshot-parts.ts';
 import type { TrustedTime } from '../../base/platform/trusted-time.ts';
+import { counted } from '../../base/core/amounts.ts';
 
 const TIME_WITH_ZONE = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
 
@@ -24,7 +25,7 @@ export function lockDaysOf(parts: SnapshotService, { call }: SnapshotCaller): nu
 
 export function lockLimitMessage(days: number): string {
   if (days === 0) return 'The operator does not allow tenants to lock snapshots (max_snapshot_lock_days).';
-  return `A lock can end at most ${days} days from now. It can be extended later.`;
+  return `A lock can end at most ${counted(days, 'day')} from now. It can be extended later.`;
 }
 
 /** Checks the requested end of a lock, and returns it in UTC. */

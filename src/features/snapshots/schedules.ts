@@ -21,6 +21,7 @@ import { DAY_MS } from '../../base/platform/clock.ts';
 import { identityOf } from '../../s3/service/access/access.ts';
 import { definedFields } from '../../s3/service/handler.ts';
 import { decodeToken, encodeToken } from '../../s3/service/listing/listing.ts';
+import { counted } from '../../base/core/amounts.ts';
 import { controls, requireOnAll, type SnapshotCaller } from './caller.ts';
 import { lockDaysOf, lockLimitMessage } from './locks.ts';
 import { isOverdue, lastGivenUp, lastRunOf, revokedIfOf } from './schedule-rules.ts';
@@ -109,7 +110,7 @@ function requireRetention({
   const held = Math.max(kept, Math.ceil(lockSeconds / interval));
   if (held < SNAPSHOTS_PER_BUCKET_MAX) return;
   throw invalidRequest(
-    `This schedule would keep ${held} snapshots, and a schedule can keep at most ${SNAPSHOTS_PER_BUCKET_MAX - 1}. Use a longer interval, or a shorter retention or lock.`,
+    `This schedule would keep ${counted(held, 'snapshot')}, and a schedule can keep at most ${SNAPSHOTS_PER_BUCKET_MAX - 1}. Use a longer interval, or a shorter retention or lock.`,
   );
 }
 

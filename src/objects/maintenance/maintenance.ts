@@ -5,6 +5,7 @@ import { calendarOf } from '../expiry.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
 import { supervise, Task, warnOfFailure, type TaskOptions } from '../../base/platform/task.ts';
 import type { WriteId } from '../../base/core/ids.ts';
+import { counted } from '../../base/core/amounts.ts';
 import { RepairQueue } from './repair-queue.ts';
 import { RepairSweep } from './repair-sweep.ts';
 import { Lifecycle, type LifecycleSources } from './lifecycle.ts';
@@ -181,21 +182,21 @@ export class Maintenance {
         firstAfterMs: Math.max(SCRUB_AFTER_MS, this.#scrub.restMs()),
         intervalMs: () => Math.max(SCRUB_AFTER_MS, this.#scrub.restMs()),
         step: () => this.#scrub.pass(),
-        progress: () => `${this.#scrub.report.shards} shards checked`,
+        progress: () => `${counted(this.#scrub.report.shards, 'shard')} checked`,
       }),
       orphans: taskOf(context, {
         name: 'the search for orphans',
         firstAfterMs: Math.min(plan.orphans.graceMs, plan.orphans.intervalMs),
         intervalMs: plan.orphans.intervalMs,
         step: () => this.#orphans.pass(),
-        progress: () => `${this.#orphans.report.shards} shards checked`,
+        progress: () => `${counted(this.#orphans.report.shards, 'shard')} checked`,
       }),
       lifecycle: taskOf(context, {
         name: 'the lifecycle pass',
         firstAfterMs: Math.min(SWEEP_AFTER_MS, lifecycleIntervalMs),
         intervalMs: lifecycleIntervalMs,
         step: () => this.#lifecycle.pass(),
-        progress: () => `${this.#lifecycle.report.examined} records examined`,
+        progress: () => `${counted(this.#lifecycle.report.examined, 'record')} examined`,
       }),
       copies: taskOf(context, {
         name: 'the metadata backup',

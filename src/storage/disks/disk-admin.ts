@@ -8,7 +8,7 @@
 //   4. A disk that may hold shards of a storage class keeps its kind.
 
 import { resolve } from 'node:path';
-import { bytesText, sumOf } from '../../base/core/amounts.ts';
+import { counted, bytesText, sumOf } from '../../base/core/amounts.ts';
 import { HOLD_REMEDY } from '../../contracts/disk-status.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
@@ -442,7 +442,7 @@ function notEmpty(disk: Disk, node: number): S3Error {
       ? 'Wait for its drain'
       : `Run \`predastore disk drain ${disk.id} --node ${node}\``;
   return refusal(
-    `disk ${disk.id} still holds ${disk.totals.shards + disk.writers} shards`,
+    `disk ${disk.id} still holds ${counted(disk.totals.shards + disk.writers, 'shard')}`,
     `${first}, or ${force}`,
   );
 }

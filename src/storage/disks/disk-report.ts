@@ -1,7 +1,7 @@
 // Describes the disks of a node for the admin operations. It uses the results of the last probes and never
 // waits for a disk.
 
-import { sumOf } from '../../base/core/amounts.ts';
+import { counted, sumOf } from '../../base/core/amounts.ts';
 import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
@@ -172,7 +172,7 @@ function secondsOf(timeMs: number): number {
 function problemOf(disk: Disk, node: NodeDisks): string | undefined {
   const stuck = node.mover.progressOf(disk)?.stuck;
   if (stuck === undefined || stuck.count === 0 || isEmptied(disk, node)) return disk.problem;
-  const text = `${stuck.count} shards cannot be moved yet (${stuck.reason}). Add a disk, or wait for repair.`;
+  const text = `${counted(stuck.count, 'shard')} cannot be moved yet (${stuck.reason}). Add a disk, or wait for repair.`;
   return disk.problem === undefined ? text : `${disk.problem} ${text}`;
 }
 

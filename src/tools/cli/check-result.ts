@@ -1,6 +1,7 @@
 // Prints the result of `predastore check` as one line, with the states and exit codes of a Nagios plugin.
 
 import { reportEvent } from './command.ts';
+import { counted } from '../../base/core/amounts.ts';
 
 const EXIT_CODES = { ok: 0, warning: 1, critical: 2, unknown: 3 } as const;
 const WORST_FIRST = ['critical', 'warning', 'unknown'] as const;
@@ -25,7 +26,7 @@ export function printCheckResult(
   // Nagios takes what follows a "|" for performance data.
   const plain = text.replace(/[\s\p{Cc}|]+/gu, ' ').trim();
   const summary = plain.length > TEXT_MAX ? `${plain.slice(0, TEXT_MAX)}...` : plain;
-  const more = problems.length > 1 ? ` (--json lists all ${problems.length} findings.)` : '';
+  const more = problems.length > 1 ? ` (--json lists all ${counted(problems.length, 'finding')}.)` : '';
   reportEvent(flags, { state, summary, problems }, [`PREDASTORE ${state.toUpperCase()} - ${summary}${more}`]);
   return EXIT_CODES[state];
 }

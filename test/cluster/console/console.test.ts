@@ -310,7 +310,7 @@ account_id = "000000000000"`;
       await page
         .getByRole('row', { name: new RegExp(`Node 3 ${hostname}:\\d+ .*(leader|member)`) })
         .waitFor();
-      await page.locator('.figures').getByText('further objects at RS(2,1)').waitFor();
+      await page.locator('.figures').getByText('further objects at RS 2+1').waitFor();
       await page.getByText('3 disks').click();
       await page.getByRole('row', { name: /Node 3, disk 1 .*active.* of [\d.]+ [MGT]iB/ }).waitFor();
     },

@@ -98,7 +98,7 @@ test(
       /No stored object has another code[^]*Full copies 1\+1 {2}4/,
     );
     expect((await cluster.predastore('status', '--verbose')).text).toMatch(
-      /usable with RS\(2,1\) or .* as full copies/,
+      /usable with RS 2\+1 or .* as full copies/,
     );
   },
   LIMIT_MS,

@@ -62,7 +62,7 @@ test('status begins with the verdict, and with --verbose shows capacity and wher
   const { hostname } = new URL(cluster.endpoint(1));
   expect(code).toBe(0);
   expect(stdout).toMatch(/^Healthy: /);
-  expect(stdout).toMatch(/^Capacity: \S+ \w+ raw, \S+ \w+ usable with RS\(1,0\), \S+ \w+ used/m);
+  expect(stdout).toMatch(/^Capacity: \S+ \w+ raw, \S+ \w+ usable with RS 1\+0, \S+ \w+ used/m);
   expect(stdout).toMatch(/^ {2}disk 1 {2}\S+ {2}active /m);
   expect(stdout).toMatch(/^node 1 {2}ready .*\n {2}address \S+ {2}version \d.* {2}metadata role leader$/m);
   expect(await json('status')).toMatchObject({

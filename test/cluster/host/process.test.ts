@@ -186,7 +186,7 @@ test('a cluster is operated remotely, with its configuration and key or with an 
   );
   expect(elsewhere(['repair'], variables)).toEqual({
     code: 0,
-    text: expect.stringMatching(/^node 3 {2}last sweep/m),
+    text: expect.stringMatching(/^node 3 {2}(last|no) sweep/m),
   });
   expect(elsewhere(['node', 'drain', '9'], variables)).toEqual({
     code: 3,

@@ -37,7 +37,7 @@ test('Change the erasure code', () =>
       ...commandsOn(site.first, ...documentedCommands('cluster.md', 'Change the erasure code', 1)),
     ],
     after: async (output) => {
-      expect(output).toMatch(/4\+2|RS\(4,2\)/);
+      expect(output).toMatch(/4\+2/);
       await site.health();
     },
   }));

@@ -141,7 +141,7 @@ testWithAws('Storage classes', async () => {
 });
 
 test('Change the erasure code', async () => {
-  expect(await follow(centre, 'cluster.md', 'Change the erasure code')).toMatch(/4\+2|RS\(4,2\)/);
+  expect(await follow(centre, 'cluster.md', 'Change the erasure code')).toMatch(/4\+2/);
 });
 
 testWithAws('Replicate to a second site', async () => {

@@ -60,7 +60,7 @@ async function flipBit(position) {
 
 test('scrubbing reports a damaged mirror, and has it written again', async () => {
   const lastPass = async () =>
-    /last pass ended (\S+).* (\d+) damaged/.exec((await machine.predastore('scrub')).stdout);
+    /(?:last pass ended|no pass) (\S+).* (\d+) damaged/.exec((await machine.predastore('scrub')).stdout);
   let ino;
   let position = 5_000;
   // A routine pass, or a replacement of the mirror, can remove the damage before the requested pass.

@@ -340,12 +340,12 @@ test('"Restore from a copy" restores everything, reports later deletions, and sk
   await cp(pathOf(2, 'metadata-copies', newest), pathOf(1, 'rebuild', newest));
   const without = await cluster.predastore('rebuild-metadata');
   expect(without).toMatchObject({ code: 2 });
-  expect(without.text).toMatch(/node 1 {2}\d+ metadata backups, the newest \d+ minutes old/);
+  expect(without.text).toMatch(/node 1 {2}\d+ metadata backups?, the newest \d+ minutes? old/);
   const told = await run(1, dryRun);
   expect(told).toContain('1 objects of the backup are left out');
   expect(told).toContain('  plainly/deleted since\n');
   expect(told).toMatch(/Passed over: .*node-1.*\.copy/);
-  expect(told).toMatch(/1 buckets, 4 objects, 1 older versions, 0 open uploads/);
+  expect(told).toMatch(/1 bucket, 4 objects, 1 older version, 0 open uploads/);
   expect(told).not.toContain('newer write though');
   expect(told).toMatch(/Nothing was changed/);
   await run(1, apply);

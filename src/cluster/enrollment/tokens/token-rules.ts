@@ -15,7 +15,7 @@ import {
   type StoredJoinToken,
 } from '../../../contracts/join-tokens.ts';
 import { invalidRequest } from '../../../contracts/s3-errors.ts';
-import { sumOf } from '../../../base/core/amounts.ts';
+import { counted, sumOf } from '../../../base/core/amounts.ts';
 import { NODE_ID_MAX } from '../../../base/core/ids.ts';
 import { DAY_MS } from '../../../base/platform/clock.ts';
 import { isFutureStamp } from '../../../base/core/time-stamps.ts';
@@ -134,7 +134,7 @@ function requireUsable(
     throw invalidRequest(`the token was revoked at ${timeText(revokedMs)}. ${CREATE_ANOTHER}`);
   const last = own ?? claimsOf(token).at(-1);
   if (last !== undefined && (own === undefined ? isUsedUp(token) : hasStarted(own))) {
-    const times = own === undefined && uses > 1 ? ` ${uses} times, last` : '';
+    const times = own === undefined && uses > 1 ? ` ${counted(uses, 'time')}, last` : '';
     const user = `node ${last.node} (${last.host}) at ${timeText(last.claimedMs)}`;
     throw invalidRequest(`the token was already used${times} by ${user}. ${CREATE_ANOTHER}`);
   }

@@ -25,6 +25,7 @@ import { ifExists } from '../../../base/platform/if-exists.ts';
 import { PRIVATE_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
 import { spaceAccountsOf } from '../../../base/platform/space-account.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
+import { counted } from '../../../base/core/amounts.ts';
 import { filesBelow, KeySearch, versionOfFile } from './key-search.ts';
 
 /** Corrupt pages can make LMDB end the process, which must not happen at every start. */
@@ -147,7 +148,10 @@ export class FileErasure {
     const [marked, count = '0'] = ((await ifExists(readFile(marker, 'utf8'))) ?? '').split(' ');
     const interruptions = marked === identity ? Number(count) : 0;
     if (interruptions >= INTERRUPTIONS_MAX)
-      throw new PredastoreError('metadata-corrupt', `the node ended ${interruptions} times while reading it`);
+      throw new PredastoreError(
+        'metadata-corrupt',
+        `the node ended ${counted(interruptions, 'time')} while reading it`,
+      );
     await replaceFile(marker, `${identity} ${interruptions + 1}`, PRIVATE_MODE);
     try {
       await steps.compactKeptView(path, deleted, signal);

@@ -19,7 +19,11 @@ export function accountRemovalLines(report: AccountRemovals | string | undefined
       `Removal of account ${account}: unfinished. Repeat it in Spinifex when no lock remains.`,
       ...entries.filter((entry) => entry.account === account).map(({ line }) => `  ${line}`),
     ]),
-    ...(report.omitted === 0 ? [] : [`  ${report.omitted} more buckets and snapshots are not shown.`]),
+    ...(report.omitted === 0
+      ? []
+      : [
+          `  ${counted(report.omitted, 'more bucket or snapshot is', 'more buckets and snapshots are')} not shown.`,
+        ]),
   ];
 }
 

@@ -22,6 +22,7 @@ import {
   type Observations,
 } from '../../../cluster/health/verdict.ts';
 import { trustedContext } from '../../../base/platform/trusted-authorities.ts';
+import { counted } from '../../../base/core/amounts.ts';
 import { endpointOf, probeEndpoint, READY_PATH, type ProbeOutcome } from '../local/endpoint-probe.ts';
 import type { AccountRemovals } from './account-removal-text.ts';
 import type { ClusterAccess } from './cluster-access.ts';
@@ -306,7 +307,7 @@ export function describeNode({ id, condition, pid, status, freeFraction }: NodeS
     condition,
     ...(pid === undefined ? [] : [`pid ${pid}`]),
     ...(status?.is_leader === true ? ['metadata leader'] : []),
-    ...(status?.objects === undefined ? [] : [`${status.objects} objects`]),
+    ...(status?.objects === undefined ? [] : [counted(status.objects, 'object')]),
     ...(freeFraction === undefined ? [] : [`${Math.round(freeFraction * 100)}% free`]),
     ...pendingWorkOf(status),
     ...(expires === undefined ? [] : [`certificate until ${expires.slice(0, 10)}`]),
@@ -347,7 +348,7 @@ export function describeCluster(nodes: readonly NodeState[], perSecond: number):
   return [
     `nodes ${up}/${nodes.length} up`,
     `metadata leader ${leader}`,
-    `${objects} objects`,
+    counted(objects, 'object'),
     `${perSecond.toFixed(1)} requests/s`,
     ...(free.length === 0 ? [] : [`disk ${Math.round(Math.min(...free) * 100)}% free`]),
   ].join(' | ');

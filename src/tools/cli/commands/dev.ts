@@ -3,6 +3,7 @@
 
 import type { NodeId } from '../../../base/core/ids.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
+import { counted } from '../../../base/core/amounts.ts';
 import type { LocalCluster } from '../local/local-cluster.ts';
 import type { DEV } from '../declarations/dev.ts';
 import type { Input } from '../input.ts';
@@ -51,7 +52,9 @@ async function launch(
   flags: Flags,
 ): Promise<void> {
   const { directory, nodes } = cluster;
-  reportEvent(flags, { event: 'starting', directory }, [`starting ${nodes.length} nodes in ${directory}`]);
+  reportEvent(flags, { event: 'starting', directory }, [
+    `starting ${counted(nodes.length, 'node')} in ${directory}`,
+  ]);
   for (const { id } of nodes) {
     if (interrupted.aborted) return;
     if (await cluster.start(id)) started.push(id);

@@ -1,7 +1,7 @@
 // `predastore disk` lists the disks of the nodes, and changes a disk of one node.
 
 import { hostname, networkInterfaces } from 'node:os';
-import { bytesText } from '../../../base/core/amounts.ts';
+import { counted, bytesText } from '../../../base/core/amounts.ts';
 import { isLoopback } from '../../../base/core/ip-range.ts';
 import { processNodes } from '../../../contracts/config/config.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
@@ -122,7 +122,7 @@ async function list(
 function describeNode(reply: Reply): readonly string[] {
   const lines = reply.disks.flatMap((one) => {
     const move = reply.moves.find((candidate) => candidate.disk === one.disk);
-    const figures = one.state === 'failed' ? [] : [`${one.shards} shards`, describeSpace(one)];
+    const figures = one.state === 'failed' ? [] : [counted(one.shards, 'shard'), describeSpace(one)];
     return [
       [`  disk ${one.disk}  ${one.state}`, one.path, ...figures, ...(one.kind ? [one.kind] : [])].join(
         '  |  ',
@@ -143,7 +143,7 @@ function describeMove(move: Reply['moves'][number]): string {
   if (move.holds_metadata === true)
     return 'The other disks have all of its shards, but it must stay mounted: its file system holds the data directory or the metadata.';
   if (move.complete) return 'The other disks have all of its shards, so it can be removed.';
-  const copied = `Copied ${move.moved_shards} shards (${bytesText(move.moved_bytes)}); ${bytesText(move.left_bytes)} remain`;
+  const copied = `Copied ${counted(move.moved_shards, 'shard')} (${bytesText(move.moved_bytes)}); ${bytesText(move.left_bytes)} remain`;
   const { eta_seconds: seconds } = move;
   return seconds === undefined ? `${copied}.` : `${copied}, about ${timeLeftText(seconds)}.`;
 }

@@ -27,6 +27,7 @@ import { isMachineCode } from '../../../cluster/health/machine-findings.ts';
 import { nodeList } from '../../../cluster/health/phrases.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
+import { counted } from '../../../base/core/amounts.ts';
 import type { DOCTOR } from '../declarations/doctor.ts';
 import type { Input } from '../input.ts';
 import { EXIT, report } from '../command.ts';
@@ -266,7 +267,7 @@ export function doctorLines(rows: readonly Row[], shown = rows): readonly string
     `${result.padEnd(8)} ${ids.length === 0 ? '' : `${nodeList(ids)}, `}${check}: ${detail}${code === undefined ? '' : ` [${severity}: ${code}]`}`,
     ...(remedy === undefined ? [] : [`${' '.repeat(8)} ${remedy}`]),
   ]);
-  const summary = `${rows.length} checks: ${RESULTS.map((result) => `${counts[result]} ${result}`).join(', ')}.`;
+  const summary = `${counted(rows.length, 'check')}: ${RESULTS.map((result) => `${counts[result]} ${result}`).join(', ')}.`;
   const rest = `${rows.length - shown.length} of them need no action here; --verbose lists them.`;
   return [...lines, summary, ...(shown.length < rows.length ? [rest] : [])];
 }

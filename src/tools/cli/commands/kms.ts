@@ -111,7 +111,7 @@ function lineOf(key: ListedKey, label: AccountLabel): string {
     ...(alias === '' ? [] : [alias]),
     state === 'deleting' ? `WILL BE DELETED at ${deletes}` : state,
     ...(guard === undefined ? [] : [`Vault key ${guard}`]),
-    ...(rotations === 0 ? [] : [`rotated ${rotations} times`]),
+    ...(rotations === 0 ? [] : [`rotated ${rotations === 1 ? 'once' : counted(rotations, 'time')}`]),
     ...(description === '' ? [] : [description]),
   ].join('  ');
 }

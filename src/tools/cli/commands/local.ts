@@ -8,6 +8,7 @@ import { dataDirectoryOf, runningNode } from '../../../storage/data-directory/da
 import { cacheDirectoryFor } from '../../../cluster/nats-server/cache-directory.ts';
 import { ensureNatsServer } from '../../../cluster/nats-server/nats-binary.ts';
 import type { LogFields, Logger } from '../../../base/platform/log.ts';
+import { counted } from '../../../base/core/amounts.ts';
 import type { LocalCluster } from '../local/local-cluster.ts';
 import type { DEV_CERTS, DEV_CLEAN, DEV_DOWN, DEV_UP } from '../declarations/dev.ts';
 import type { ENV } from '../declarations/credentials.ts';
@@ -37,7 +38,7 @@ export async function up({ flags, cluster: name }: Input<typeof DEV_UP>): Promis
   const { directory } = cluster;
   if (flags.json !== true)
     say(
-      `started ${started.length} nodes${others === 0 ? '' : `, ${others} ran already`}; logs in ${directory}/logs`,
+      `started ${counted(started.length, 'node')}${others === 0 ? '' : `, ${others} ran already`}; logs in ${directory}/logs`,
     );
   if (flags.wait === true) await (await import('./node-readiness.ts')).untilServing(cluster);
   const document = { started, directory, endpoints: endpointsOf(cluster) };
@@ -58,7 +59,7 @@ export async function down({ flags, cluster: name }: Input<typeof DEV_DOWN>): Pr
   const installed = stopped === 0 ? await installedNodeProblem(name) : undefined;
   if (installed !== undefined) problems.unshift(installed);
   const idle = installed === undefined ? 'nothing was running' : 'nothing was stopped';
-  const summary = stopped === 0 ? idle : `stopped ${stopped} nodes`;
+  const summary = stopped === 0 ? idle : `stopped ${counted(stopped, 'node')}`;
   report(flags, { stopped, problems }, [summary, ...problems]);
   return problems.length === 0 ? 0 : 1;
 }

@@ -2,6 +2,7 @@
 // `tasks start NAME` starts it now.
 
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import { counted } from '../../../base/core/amounts.ts';
 import type { TASKS_START, TASKS_STATUS } from '../declarations/tasks.ts';
 import type { Input } from '../input.ts';
 import { misuse, report } from '../command.ts';
@@ -63,22 +64,22 @@ const DESCRIBE: Readonly<Record<Task, (reply: ReplyOf<'AdminMaintenance'>) => st
   repair: ({ repair: now }) =>
     [
       now.running
-        ? `sweeping, ${now.sweep_blobs} blobs so far`
-        : `last sweep ${now.sweep_completed || 'never'}`,
+        ? `sweeping, ${counted(now.sweep_blobs, 'blob')} so far`
+        : lastRun('sweep', now.sweep_completed),
       `${now.sweep_lost} lost, ${now.sweep_owed} pending, ${now.sweep_failed} not repaired yet`,
       `journal ${now.journal_paid} repaired, ${now.journal_postponed} postponed`,
-      `rebuilt ${now.rebuilt_shards} shards (${(now.rebuilt_bytes / MIB).toFixed(1)} MiB), ${now.failures} failures`,
+      `rebuilt ${counted(now.rebuilt_shards, 'shard')} (${(now.rebuilt_bytes / MIB).toFixed(1)} MiB), ${counted(now.failures, 'failure')}`,
     ].join('  |  '),
   scrub: ({ scrub: now }) =>
     [
-      now.running ? `reading since ${now.started}` : `idle, last pass ended ${now.completed || 'never'}`,
+      now.running ? `reading since ${now.started}` : `idle, ${lastPass(now.completed)}`,
       // A node counts its shards only during a pass.
-      `${now.shards}${now.running ? ` of ${now.shards_in_store}` : ''} shards checked, ${now.damaged} damaged`,
+      `${now.running ? `${now.shards} of ` : ''}${counted(now.running ? now.shards_in_store : now.shards, 'shard')} checked, ${now.damaged} damaged`,
       `${(now.bytes_per_second / MIB).toFixed(1)} MiB/s`,
     ].join('  |  '),
   orphans: ({ orphans: now }) =>
     [
-      now.running ? `searching, ${now.shards} shards so far` : `last search ${now.completed || 'never'}`,
+      now.running ? `searching, ${counted(now.shards, 'shard')} so far` : lastRun('search', now.completed),
       `${now.suspects} in their grace period, ${now.collected} collected`,
       ...(now.held === '' ? [] : [`HELD: ${now.held}`]),
     ].join('  |  '),
@@ -88,22 +89,30 @@ const DESCRIBE: Readonly<Record<Task, (reply: ReplyOf<'AdminMaintenance'>) => st
     now === undefined ? 'this version does not support metadata backups' : copiesText(now),
 };
 
+function lastRun(noun: string, time: string): string {
+  return time === '' ? `no ${noun} yet` : `last ${noun} ${time}`;
+}
+
+function lastPass(time: string): string {
+  return time === '' ? 'no pass yet' : `last pass ended ${time}`;
+}
+
 function copiesText(now: NonNullable<ReplyOf<'AdminMaintenance'>['copies']>): string {
   return [
-    now.running ? 'backing up' : `newest backup ${now.newest || 'none'}`,
+    now.running ? 'backing up' : now.newest === '' ? 'no backup yet' : `newest backup ${now.newest}`,
     ...(now.kept === 0
       ? []
-      : [`${now.kept} kept, the newest with ${now.records} records up to change ${now.applied}`]),
-    ...(now.held === '' ? [] : [`FAILING (${now.failures} times): ${now.held}`]),
+      : [`${now.kept} kept, the newest with ${counted(now.records, 'record')} up to change ${now.applied}`]),
+    ...(now.held === '' ? [] : [`FAILING (${counted(now.failures, 'time')}): ${now.held}`]),
   ].join('  |  ');
 }
 
 function lifecycleText(now: NonNullable<ReplyOf<'AdminMaintenance'>['lifecycle']>): string {
   const others = now.holder === '' ? '' : `, last run by node ${now.holder}`;
   return [
-    now.running ? 'expiring objects' : `last pass ended ${now.completed || 'never'}${others}`,
+    now.running ? 'expiring objects' : `${lastPass(now.completed)}${others}`,
     `${now.examined} examined`,
-    `expired ${now.expired} objects, ${now.noncurrent} versions, ${now.markers} delete markers, ${now.uploads} uploads`,
+    `expired ${counted(now.expired, 'object')}, ${counted(now.noncurrent, 'version')}, ${counted(now.markers, 'delete marker')}, ${counted(now.uploads, 'upload')}`,
     `${now.marked} marked deleted, ${now.transitioned ?? 0} transitioned, ${now.passed_over} skipped`,
     ...(now.held === '' ? [] : [`HELD: ${now.held}`]),
   ].join('  |  ');

@@ -6,6 +6,7 @@ import { nodeId, type NodeId } from '../../../base/core/ids.ts';
 import { MIB, RING_WEIGHT_MAX, RING_WEIGHT_MIN } from '../../../base/core/limits.ts';
 import type { Membership } from '../../../cluster/health/verdict.ts';
 import { releaseText } from '../../../base/platform/version.ts';
+import { counted } from '../../../base/core/amounts.ts';
 import { timeLeftText } from '../durations.ts';
 import type { NODE } from '../declarations/node.ts';
 import type { Input } from '../input.ts';
@@ -151,7 +152,7 @@ function describeRing(
         `node ${member.node}  ${member.state}`,
         `weight ${member.weight}${member.auto_weight === true ? ' (by capacity)' : ''}`,
         ...(member.domain === '' ? [] : [`domain ${member.domain}`]),
-        ...(member.shards === undefined ? [] : [`${member.shards} shards`]),
+        ...(member.shards === undefined ? [] : [counted(member.shards, 'shard')]),
         member.address === '' ? 'has not introduced itself' : member.address,
         state?.kind === 'answer' ? describeMoving(state.result) : 'silent',
         ...(release === undefined ? [] : [`version ${releaseText(release)}`]),
@@ -168,7 +169,7 @@ function describeRing(
 }
 
 function describeMoving({ repair }: ReplyOf<'AdminMaintenance'>): string {
-  const took = `took over ${repair.moved_shards ?? 0} shards (${((repair.moved_bytes ?? 0) / MIB).toFixed(1)} MiB)`;
+  const took = `took over ${counted(repair.moved_shards ?? 0, 'shard')} (${((repair.moved_bytes ?? 0) / MIB).toFixed(1)} MiB)`;
   if (!repair.running) return took;
   const part = `${repair.sweep_blobs} of ${repair.sweep_total ?? repair.sweep_blobs} blobs`;
   return `${took}, sweeping: ${part}, ${repair.sweep_moving ?? 0} to move, ${timeLeftText(repair.eta_seconds ?? 0)} left`;

@@ -1,6 +1,6 @@
 // predastore replication [status|list|retry|pause|resume|verify]: monitors and controls replication.
 
-import { bytesText } from '../../../base/core/amounts.ts';
+import { counted, bytesText } from '../../../base/core/amounts.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
@@ -119,7 +119,11 @@ async function retry(calls: NodeCalls, flags: Flags): Promise<number> {
     ask(calls, leader, 'AdminReplicationRetry', { ...selectionOf(flags), after }),
   );
   const retried = pages.reduce((sum, page) => sum + page.retried, 0);
-  say(flags.json === true ? JSON.stringify({ retried }) : `${retried} failed versions are pending again`);
+  say(
+    flags.json === true
+      ? JSON.stringify({ retried })
+      : `${counted(retried, 'failed version is', 'failed versions are')} pending again`,
+  );
   return 0;
 }
 
@@ -232,9 +236,9 @@ function countsOf(counts: Counts): readonly string[] {
   return [
     ...((counts.pending_versions ?? keys) === 0
       ? []
-      : [`${keys} keys wait${size}, the first since ${oldest}`]),
-    ...(failed === 0 ? [] : [`${failed} versions failed`]),
-    ...Object.entries(excluded).map(([cause, count]) => `${count} versions excluded (${cause})`),
+      : [`${counted(keys, 'key waits', 'keys wait')}${size}, the first since ${oldest}`]),
+    ...(failed === 0 ? [] : [`${counted(failed, 'version')} failed`]),
+    ...Object.entries(excluded).map(([cause, count]) => `${counted(count, 'version')} excluded (${cause})`),
   ];
 }
 
@@ -246,7 +250,7 @@ function activityOf({
   problem,
 }: Status): readonly string[] {
   return [
-    `${copied} versions copied (${bytesText(bytes)}) since the node started`,
+    `${counted(copied, 'version')} copied (${bytesText(bytes)}) since the node started`,
     ...(refused === 0 ? [] : [`${refused} refused`]),
     ...sites.map(({ name, way }) => `${name} over ${way.toUpperCase()}`),
     ...(problem === '' ? [] : [`last problem: ${problem}`]),

@@ -3,6 +3,7 @@
 
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
+import { counted } from '../../../base/core/amounts.ts';
 import type { SNAPSHOT } from '../declarations/snapshot.ts';
 import type { Input } from '../input.ts';
 import { EXIT, misuse, report, reportEvent } from '../command.ts';
@@ -120,6 +121,6 @@ function linesOf(one: Snapshot): string[] {
     ...one.Buckets.map(
       ({ Name, Alias, Deleted }) => `  ${Name}${Deleted ? ' (deleted)' : ''}: s3://${Alias}`,
     ),
-    ...(unlisted > 0 ? [`  and ${unlisted} more buckets; snapshot list shows them`] : []),
+    ...(unlisted > 0 ? [`  and ${counted(unlisted, 'more bucket')}; snapshot list shows them`] : []),
   ];
 }

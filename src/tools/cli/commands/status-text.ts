@@ -77,7 +77,7 @@ function capacityOf({ health, nodes }: ClusterState): readonly string[] {
   const { capacity } = health;
   if (capacity === undefined) return [];
   const { data_shards: data, parity_shards: parity } = nodes.find(({ status }) => status)?.status ?? {};
-  const code = data === undefined ? '' : ` with RS(${data},${parity})`;
+  const code = data === undefined ? '' : ` with RS ${data}+${parity}`;
   const inClass = health.storage_classes === undefined ? '' : ' in STANDARD';
   const { usable_full_copy_bytes: copyBytes } = capacity;
   const asCopies = copyBytes === undefined ? '' : ` or ${bytesText(copyBytes)} as full copies`;

@@ -5,6 +5,7 @@ import { JOIN_TOKEN_TTL_MS_MAX, OPEN_JOIN_TOKENS_MAX } from '../../../contracts/
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { decodeJoinToken } from '../../../cluster/enrollment/tokens/join-token.ts';
 import { timeText } from '../../../cluster/enrollment/tokens/token-rules.ts';
+import { counted } from '../../../base/core/amounts.ts';
 import { periodSeconds } from '../durations.ts';
 import type { TOKEN } from '../declarations/enrollment.ts';
 import type { Input } from '../input.ts';
@@ -43,7 +44,7 @@ async function create(input: Input<typeof TOKEN>): Promise<number> {
       const where = endpoints.every(({ host }) => isLoopback(host))
         ? 'The cluster has loopback addresses, so only a node on this machine can use this line.'
         : `Run this line as root on ${uses === 1 ? 'the' : 'each'} new machine.`;
-      const times = uses === 1 ? 'once' : `${uses} times`;
+      const times = uses === 1 ? 'once' : counted(uses, 'time');
       printMessage(`${where} Token ${id} works ${times}, until ${expires}. Keep it secret.`);
       return EXIT.ok;
     });

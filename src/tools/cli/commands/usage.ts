@@ -192,8 +192,8 @@ function otherUsageOf(usage: Row): string {
   } = usage;
   return [
     ...(deleted === undefined ? [] : [`deleted bucket ${deleted}`]),
-    ...(versions === 0 ? [] : [`${versions} versions of ${bytesText(versionBytes)}`]),
-    ...(uploads === 0 ? [] : [`${uploads} uploads of ${bytesText(partBytes)}`]),
+    ...(versions === 0 ? [] : [`${counted(versions, 'version')} of ${bytesText(versionBytes)}`]),
+    ...(uploads === 0 ? [] : [`${counted(uploads, 'upload')} of ${bytesText(partBytes)}`]),
     ...(retained === 0
       ? []
       : [`${retained} ${retained === 1 ? 'object' : 'objects'} of ${bytesText(retainedBytes)} in snapshots`]),
@@ -204,7 +204,7 @@ function otherUsageOf(usage: Row): string {
 export function limitsOf({ quota_bytes: bytes, quota_objects: objects }: Quota): string {
   const limits = [
     ...(bytes === undefined ? [] : [bytesText(bytes)]),
-    ...(objects === undefined ? [] : [`${objects} objects`]),
+    ...(objects === undefined ? [] : [counted(objects, 'object')]),
   ];
   return limits.length === 0 ? '' : `at most ${limits.join(' and ')}`;
 }

@@ -18,7 +18,7 @@ export function settingLines(
     ...(webhook.has_bearer_token ? ['bearer token'] : []),
     ...(webhook.has_ca ? ['own CA'] : []),
   ];
-  const rotation = `${secrets} secrets sign; once the receiver has the newest, set --drop-old-secrets`;
+  const rotation = `${counted(secrets, 'secret signs', 'secrets sign')}; once the receiver has the newest, set --drop-old-secrets`;
   return [
     `${name}  ${url}${options.length === 0 ? '' : `  (${options.join(', ')})`}`,
     `  arn       ${arn}`,

@@ -21,6 +21,7 @@ import { describeCopies, shardMetadataLines } from '../../../cluster/node-recove
 import { presentDisks } from './present-disks.ts';
 import { describeView, reportView } from './view-report.ts';
 import { writeRecordFile } from '../../../cluster/node-recovery/record-file.ts';
+import { counted } from '../../../base/core/amounts.ts';
 
 const APPLIED =
   'The next start of this node restores the stream; it refuses if the stream is there and holds records.';
@@ -78,7 +79,7 @@ export function exportRecords(settings: NodeSettings, flags: S3dFlags<'export-re
       const shards = shardsOf({ id: node.id, directory }, keys, (bytes) => (damagedBytes += bytes));
       return writeRecordFile(node.id, shards, process.stdout, isPartial);
     });
-    const text = `${count} shards; ${damagedBytes} bytes of sidecars are damaged`;
+    const text = `${counted(count, 'shard')}; ${damagedBytes} bytes of sidecars are damaged`;
     printMessage(flags.json === true ? JSON.stringify({ shards: count, damagedBytes }) : text);
     if (!isPartial) return EXIT.ok;
     printMessage('A disk was not read. Mount it and export again, or use this file if it is lost.');

@@ -15,6 +15,7 @@ import { openLmdbTables, openLmdbTablesReadOnly } from '../../../storage/segment
 import { rebuildIndex, type RebuildReport } from '../../../storage/segments/index/rebuild-index.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
 import { scanStore, type StoreScan } from '../../../storage/segments/segment-scan.ts';
+import { counted } from '../../../base/core/amounts.ts';
 import type { S3dFlags } from '../s3d-flags.ts';
 import { EXIT } from '../command.ts';
 import { printLines } from '../terminal.ts';
@@ -57,8 +58,8 @@ async function onDisks<Result extends object>(
 
 function describeRebuild({ comparison, ...report }: RebuildReport): readonly string[] {
   const lines = [
-    `${report.shards} shards with ${report.liveBytes} bytes in ${report.segments} segments.`,
-    `${report.supersededRows} rows were superseded by later ones; ${report.damagedBytes} bytes of sidecars cannot be read.`,
+    `${counted(report.shards, 'shard')} with ${report.liveBytes} bytes in ${counted(report.segments, 'segment')}.`,
+    `${counted(report.supersededRows, 'row was', 'rows were')} superseded by later ones; ${report.damagedBytes} bytes of sidecars cannot be read.`,
   ];
   if (report.oldIndex !== undefined) lines.push(`The old index was moved to ${report.oldIndex}.`);
   if (comparison !== undefined) {

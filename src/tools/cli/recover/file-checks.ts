@@ -9,6 +9,7 @@ import type { FileChecks, FoundView } from '../../../cluster/node-recovery/revie
 import { openLmdbTablesReadOnly } from '../../../storage/segments/index/lmdb-tables.ts';
 import { ShardIndex } from '../../../storage/segments/index/shard-index.ts';
 import { INDEX_DIRECTORY } from '../../../storage/segments/store-directory.ts';
+import { counted } from '../../../base/core/amounts.ts';
 
 const CRASHES: readonly string[] = ['SIGSEGV', 'SIGBUS', 'SIGABRT', 'SIGFPE', 'SIGILL', 'SIGTRAP'];
 const CRASHED = 'reading it crashes LMDB';
@@ -38,7 +39,7 @@ export async function checkIndex(diskPath: string): Promise<IndexCheck> {
     index.marks.keys(); // reading the marks throws if their row is damaged
     if (index.totals() === undefined) return { problem: 'the totals of its segments are damaged' };
     const { damagedRows } = index.recount();
-    return damagedRows === 0 ? {} : { problem: `${damagedRows} rows are damaged` };
+    return damagedRows === 0 ? {} : { problem: `${counted(damagedRows, 'row is', 'rows are')} damaged` };
   } catch (error) {
     if (isResourceError(error)) throw error;
     return { problem: messageOf(error) };

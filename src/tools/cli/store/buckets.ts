@@ -1,6 +1,7 @@
 // `predastore bucket add` creates a bucket and `bucket remove` deletes one, with --force after its versions.
 
 import { isS3Error } from '../../../contracts/s3-errors.ts';
+import { counted } from '../../../base/core/amounts.ts';
 import type { BUCKET_ADD, BUCKET_REMOVE } from '../declarations/bucket.ts';
 import type { Input } from '../input.ts';
 import { parseBucket } from './location.ts';
@@ -12,7 +13,7 @@ export function addBucket(input: Input<typeof BUCKET_ADD>): Promise<number> {
   const bucket = parseBucket(input.args[0]);
   return withStore(input, async ({ store, output }) => {
     await store.createBucket({ Bucket: bucket }, { idempotencyKey: 'auto' });
-    await result(output, { Bucket: bucket, Created: true }, `${bucket}: made`);
+    await result(output, { Bucket: bucket, Created: true }, `${bucket}: created`);
   });
 }
 
@@ -30,7 +31,7 @@ export function removeBucket(input: Input<typeof BUCKET_REMOVE>): Promise<number
     const removed = (await emptying.catch(unlessUnfinishedFork)) ?? 0;
     const remove = (): Promise<object> => store.deleteBucket({ Bucket: bucket }, { idempotencyKey: 'auto' });
     while ((await remove().catch(unlessUnfinishedFork)) === undefined);
-    const words = removed === 0 ? '' : `, with ${removed} objects`;
+    const words = removed === 0 ? '' : `, with ${counted(removed, 'object')}`;
     await result(output, { Bucket: bucket, Removed: true, Objects: removed }, `${bucket}: removed${words}`);
   });
 }

@@ -4,6 +4,7 @@ import type { CP } from '../declarations/objects.ts';
 import type { Input } from '../input.ts';
 import { folderOf, objectsBelow } from './objects.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
+import { counted } from '../../../base/core/amounts.ts';
 import { parseLocation, parseObjectLocation, show, targetOf, type Location } from './location.ts';
 import { result } from './output.ts';
 import { withStore, type Session } from './store-command.ts';
@@ -32,5 +33,5 @@ async function copyFolder(session: Session, from: Location, to: Location): Promi
     const target = { bucket: to.bucket, key: `${to.key}${Key.slice(from.key.length)}` };
     return copy(session, { bucket: from.bucket, key: Key }, target);
   });
-  session.output.log(`${count} objects copied from ${show(from)} to ${show(to)}`);
+  session.output.log(`${counted(count, 'object')} copied from ${show(from)} to ${show(to)}`);
 }

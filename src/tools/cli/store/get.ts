@@ -10,6 +10,7 @@ import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
 import { folderOf, objectsBelow, type ListedObject } from './objects.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
+import { counted } from '../../../base/core/amounts.ts';
 import { parseLocation, parseObjectLocation, show, type Location } from './location.ts';
 import { Omissions } from './omissions.ts';
 import { result } from './output.ts';
@@ -119,7 +120,7 @@ async function getFolder(
     else inexact.push(key);
   });
   await inParallel(inexact, fetchKey);
-  omissions.conclude(session.output, `${written.count} objects fetched from ${show(folder)}`);
+  omissions.conclude(session.output, `${counted(written.count, 'object')} fetched from ${show(folder)}`);
 }
 
 /** Yields the keys that can be files: neither the markers of folders, nor `a` if there is an `a/b`. */

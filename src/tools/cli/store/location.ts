@@ -2,6 +2,7 @@
 
 import { basename } from 'node:path';
 import { isReadableBucketName } from '../../../contracts/snapshot-buckets.ts';
+import { bucketNameProblem } from '../../../base/core/bucket-name.ts';
 import { misuse } from '../command.ts';
 
 export interface Location {
@@ -15,7 +16,10 @@ export function parseLocation(text: string | undefined, what: string): Location 
   const path = text.replace(/^s3:\/\//, '').replace(/^\//, '');
   const slash = path.indexOf('/');
   const bucket = slash < 0 ? path : path.slice(0, slash);
-  if (!isReadableBucketName(bucket)) throw misuse(`"${bucket}" in "${text}" is not the name of a bucket`);
+  if (!isReadableBucketName(bucket)) {
+    const named = bucket === text ? `"${bucket}"` : `"${bucket}" in "${text}"`;
+    throw misuse(`${named} is not the name of a bucket. A name ${bucketNameProblem(bucket) ?? ''}.`);
+  }
   return { bucket, key: slash < 0 ? '' : path.slice(slash + 1) };
 }
 

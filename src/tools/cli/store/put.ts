@@ -10,6 +10,7 @@ import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
 import { folderOf } from './objects.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
+import { counted } from '../../../base/core/amounts.ts';
 import { parseLocation, show, targetOf, type Location } from './location.ts';
 import { Omissions } from './omissions.ts';
 import { result } from './output.ts';
@@ -68,7 +69,10 @@ async function putFolder(
       omissions.addFailure(file, error);
     }
   });
-  omissions.conclude(session.output, `${stored} files stored below ${show({ bucket, key: prefix })}`);
+  omissions.conclude(
+    session.output,
+    `${counted(stored, 'file')} stored below ${show({ bucket, key: prefix })}`,
+  );
 }
 
 /** As bytes, because decoding would turn an invalid name into that of another file. */

@@ -22,7 +22,7 @@ export function capacitySummary(health: Health | undefined, nodes: readonly Obse
   if (capacity === undefined || space === undefined)
     return h('p', { class: 'muted' }, 'No node reports its capacity.');
   const { data_shards: data, parity_shards: parity } = nodes.find(({ status }) => status)?.status ?? {};
-  const code = data === undefined ? '' : ` at RS(${data},${parity ?? 0})`;
+  const code = data === undefined ? '' : ` at RS ${data}+${parity ?? 0}`;
   const objects = objectsIn(health);
   const { available_bytes: available } = capacity;
   const figures = [
@@ -72,7 +72,7 @@ function classTable(health: Health | undefined): Child {
 
 function classRow(one: StorageClass): readonly Child[] {
   const { capacity, shares_disks_with: others, failures_tolerated: reads } = one;
-  const layout = `RS(${one.data_shards},${one.parity_shards}) on ${one.disk_kind ?? 'all'} disks`;
+  const layout = `RS ${one.data_shards}+${one.parity_shards} on ${one.disk_kind ?? 'all'} disks`;
   const sizes = [capacity?.usable_bytes, capacity?.available_bytes];
   return [
     h(

@@ -104,7 +104,7 @@ export function reencodingText(nodes: readonly ObservedNode[]): readonly string[
   );
   const [first] = REENCODING_STATES.flatMap((state) => reports.filter((report) => report.state === state));
   if (first === undefined) return [];
-  const code = `RS(${first.status.data_shards ?? '?'},${first.status.parity_shards ?? '?'})`;
+  const code = `RS ${first.status.data_shards ?? '?'}+${first.status.parity_shards ?? '?'}`;
   const state = first.state === 'counting' ? 'running' : first.state;
   const problems = reports.flatMap(({ id, problem }) =>
     problem === undefined ? [] : `Node ${id}: ${problem}`,

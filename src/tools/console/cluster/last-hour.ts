@@ -86,7 +86,7 @@ function latency(hour: Hour): Series {
     values,
     scale: DURATIONS,
     now: latest === undefined ? '–' : millisecondsText(latest),
-    summary: highest === 0 ? 'none' : `at most ${millisecondsText(highest)} on average, ${all}`,
+    summary: highest === 0 ? 'none' : `highest average ${millisecondsText(highest)}, ${all}`,
   };
 }
 

@@ -5,7 +5,7 @@ import { switchField, valueField, type SettingForm } from './form-model.ts';
 
 const ALGORITHM = 'Rule/ApplyServerSideEncryptionByDefault/SSEAlgorithm';
 const KEY = 'Rule/ApplyServerSideEncryptionByDefault/KMSMasterKeyID';
-const CLUSTER_KEY = 'AES256';
+const SSE_S3 = 'AES256';
 
 const usesKms = (encryption: Xml): boolean => textIn(encryption, ALGORITHM).startsWith('aws:kms');
 
@@ -13,20 +13,20 @@ export const ENCRYPTION_FORM: SettingForm = {
   title: 'Encryption',
   subresource: 'encryption',
   absentCode: 'ServerSideEncryptionConfigurationNotFoundError',
-  empty: withTexts(xml('ServerSideEncryptionConfiguration'), ALGORITHM, CLUSTER_KEY),
+  empty: withTexts(xml('ServerSideEncryptionConfiguration'), ALGORITHM, SSE_S3),
   ignored: ['Rule/BucketKeyEnabled'],
   fields: [
     {
       ...valueField('Encrypt new objects with', ALGORITHM, {
         kind: 'select',
         options: {
-          [CLUSTER_KEY]: 'The cluster key (SSE-S3)',
+          [SSE_S3]: 'The encryption key of the cluster (SSE-S3)',
           'aws:kms': 'A KMS key (SSE-KMS)',
           'aws:kms:dsse': 'A KMS key (DSSE-KMS)',
         },
       }),
       write: (encryption, algorithm) =>
-        withTexts(algorithm === CLUSTER_KEY ? withTexts(encryption, KEY) : encryption, ALGORITHM, algorithm),
+        withTexts(algorithm === SSE_S3 ? withTexts(encryption, KEY) : encryption, ALGORITHM, algorithm),
     },
     {
       ...valueField('KMS key', KEY),

@@ -215,7 +215,7 @@ test('a drain waits for a write that began before it', async () => {
   await node.add(2);
   await node.ask({ action: 'drain', disk: '1' });
   expect(node.states).toEqual(['draining', 'active']);
-  await expect(node.ask({ action: 'remove', disk: '1' })).rejects.toThrow('still holds 1 shards');
+  await expect(node.ask({ action: 'remove', disk: '1' })).rejects.toThrow('still holds 1 shard');
   await writer.write(bytesOf(key, 300));
   await writer.commit(recordOf(key));
   await node.untilStates('drained', 'active');

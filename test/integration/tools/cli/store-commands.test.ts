@@ -78,7 +78,7 @@ describe('the commands on the store', () => {
   test('make a bucket, store, show, fetch, copy, list and remove', async () => {
     const file = join(folder, 'cat.txt');
     await writeFile(file, 'meow');
-    expect(await run('mb', ['films'])).toMatchObject({ code: 0, out: 'films: made\n' });
+    expect(await run('mb', ['films'])).toMatchObject({ code: 0, out: 'films: created\n' });
     expect(await run('put', [file, 'photos/2026/'])).toMatchObject({ code: 0 });
     expect((await run('stat', ['photos/2026/cat.txt'])).out).toMatch(/ContentLength +4\n/);
     expect((await run('get', ['photos/2026/cat.txt', '-'])).out).toBe('meow');
@@ -90,7 +90,7 @@ describe('the commands on the store', () => {
     expect((await run('ls', [])).out).toBe('films\nphotos\n');
     expect((await run('rm', ['photos/a b+c.txt'])).code).toBe(0);
     expect((await run('rb', ['films'])).out).toBe('films: removed\n');
-    expect((await run('rb', ['--force', 'photos'])).out).toBe('photos: removed, with 1 objects\n');
+    expect((await run('rb', ['--force', 'photos'])).out).toBe('photos: removed, with 1 object\n');
     expect((await run('ls', [])).out).toBe('');
   });
 
@@ -210,14 +210,12 @@ describe('the commands on the store', () => {
     await writeFile(Buffer.concat([Buffer.from(`${folder}/caf`), Buffer.of(0xe9)]), 'Latin-1');
     await symlink('file', join(folder, 'link'));
     execFileSync('mkfifo', [join(folder, 'pipe')]);
-    expect(await leftOutBy('put', [folder, 'photos'], '1 files stored below photos, and 4 left out')).toEqual(
-      [
-        'left out caf\uFFFD: its name is not valid UTF-8',
-        `left out ${deep}/file: its key would have more than 1024 bytes`,
-        'left out link: it is a symbolic link',
-        'left out pipe: it is not a regular file',
-      ],
-    );
+    expect(await leftOutBy('put', [folder, 'photos'], '1 file stored below photos, and 4 left out')).toEqual([
+      'left out caf\uFFFD: its name is not valid UTF-8',
+      `left out ${deep}/file: its key would have more than 1024 bytes`,
+      'left out link: it is a symbolic link',
+      'left out pipe: it is not a regular file',
+    ]);
     expect(lines((await run('ls', ['-r', 'photos'])).out)).toEqual(['file']);
   });
 

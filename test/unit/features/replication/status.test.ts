@@ -214,7 +214,7 @@ describe('with a replicating node', () => {
     await bench.start();
     const during = await bench.status();
     expect(during).toMatchObject({ exact: false, ...counts });
-    expect(statusLines(during)[0]).toMatch(/^paused {2}still counting {2}1 keys wait/);
+    expect(statusLines(during)[0]).toMatch(/^paused {2}still counting {2}1 key waits/);
     const metrics = await bench.metrics();
     expect(metrics).toContain('predastore_replication_waiting_bytes{site="far"} 5');
     expect(metrics).toContain('predastore_replication_leader{state="paused"} 1');

@@ -59,7 +59,7 @@ test('capacity says when it leaves out a node, and a node that is down keeps its
   expect(linesOf(nodes, { state: 'degraded', capacity })).toEqual(
     expect.arrayContaining([
       'Stored: 0 objects, in 0 B on the disks of the 1 node that answered.',
-      'Capacity: 3.0 GiB raw, 2.0 GiB usable with RS(2,1), 0 B used, 1.0 GiB free.',
+      'Capacity: 3.0 GiB raw, 2.0 GiB usable with RS 2+1, 0 B used, 1.0 GiB free.',
       'Still fits: up to 512 MiB.',
       '  address 10.0.0.1  metadata role replica',
     ]),

@@ -35,10 +35,10 @@ test('re-encoding is shown until every node is done, and a waiting node gives it
   const running = { state: 'running', remaining_objects: 3, remaining_bytes: 2048, eta_seconds: 600 };
   expect(textOf(undefined, { state: 'done' })).toEqual([]);
   expect(textOf({ state: 'done' }, running)).toEqual([
-    'Re-encoding to RS(4,2) is running. Remaining: 3 objects, 2.0 KiB, about 10 min.',
+    'Re-encoding to RS 4+2 is running. Remaining: 3 objects, 2.0 KiB, about 10 min.',
   ]);
   expect(textOf(running, { ...running, state: 'waiting', problem: 'A disk is full.' })).toEqual([
-    'Re-encoding to RS(4,2) is waiting. Remaining: 3 objects, 2.0 KiB.',
+    'Re-encoding to RS 4+2 is waiting. Remaining: 3 objects, 2.0 KiB.',
     'Node 2: A disk is full.',
   ]);
 });

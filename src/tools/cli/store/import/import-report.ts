@@ -1,7 +1,7 @@
 // Reports the progress of an import, what it left behind, the comparison of both sides, and the summary.
 
 import { open, type FileHandle } from 'node:fs/promises';
-import { bytesText } from '../../../../base/core/amounts.ts';
+import { counted, bytesText } from '../../../../base/core/amounts.ts';
 import { messageOf } from '../../../../base/core/errors.ts';
 import { systemClock } from '../../../../base/platform/clock.ts';
 import { writeLines, type Output } from '../output.ts';
@@ -237,7 +237,7 @@ export class ImportReport {
     ] as const;
     return [
       ...this.#comparisons.flatMap(comparisonLines),
-      `${copied.objects} objects copied (${bytesText(copied.bytes)})`,
+      `${counted(copied.objects, 'object')} copied (${bytesText(copied.bytes)})`,
       `${counts.unchanged} were here already`,
       ...others.filter(([count]) => count > 0).map(([count, text]) => `${count} ${text}`),
       ...(this.#acceptable.size === 0 ? [] : ['Once you have handled an item, accept it with its flag:']),
@@ -289,7 +289,7 @@ function subjectText({ Setting, ...owner }: Subject): string {
 
 function comparisonLines({ Bucket, Source, Here, Differences }: Comparison): readonly string[] {
   const text = ({ Objects, Versions, DeleteMarkers, Bytes }: Totals): string =>
-    `${Objects} objects, ${Versions} versions, ${DeleteMarkers} delete markers, ${bytesText(Bytes)}`;
+    `${counted(Objects, 'object')}, ${counted(Versions, 'version')}, ${counted(DeleteMarkers, 'delete marker')}, ${bytesText(Bytes)}`;
   return [
     `${Bucket}: ${Differences === 0 ? 'every object that the source lists is here' : `${Differences} missing or different`}`,
     `  source: ${text(Source)}`,

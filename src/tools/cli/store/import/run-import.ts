@@ -9,6 +9,7 @@ import {
 import { storeOver, type Store, type StoreOptions } from '../../../../net/client/store.ts';
 import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import type { Environment } from '../../../../net/client/environment.ts';
+import { counted } from '../../../../base/core/amounts.ts';
 import type { IMPORT } from '../../declarations/import.ts';
 import type { Input } from '../../input.ts';
 import { CommandError, EXIT, misuse } from '../../command.ts';
@@ -55,7 +56,9 @@ export async function runImport({
     const destination = { servers: target.servers, buckets, creationOf: creations };
     journal = await Journal.open(await findJournal(options, destination, environment));
     const { origin } = options.endpoint;
-    output.log(`${buckets.length} buckets from ${origin}; what is copied is noted in ${journal.directory}`);
+    output.log(
+      `${counted(buckets.length, 'bucket')} from ${origin}; what is copied is noted in ${journal.directory}`,
+    );
     const { client } = connected;
     return await copyAll(buckets, stores, { client, source, options, output, journal, environment, target });
   } catch (error) {
