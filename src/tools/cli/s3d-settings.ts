@@ -22,6 +22,7 @@ import {
   type Source,
 } from './s3d-flags.ts';
 import { PassingCondition } from '../../base/core/passing-condition.ts';
+import { wholeNumberIn } from './values/numbers.ts';
 
 const LOG_LEVELS: readonly LogLevel[] = ['trace', 'debug', 'info', 'warn', 'error', 'silent'];
 const NUMBER = /^\d{1,5}$/;
@@ -115,7 +116,7 @@ function unusedCertificate({ tls, config }: NodeSettings): readonly string[] {
 function numberOfNode(source: Source): Given | undefined {
   const [node, host] = [source('node'), source('host')];
   if (host === undefined || !NUMBER.test(host.text)) return node;
-  if (node === undefined || Number(node.text) === Number(host.text)) return host;
+  if (node === undefined || integerOf(node) === integerOf(host)) return host;
   throw misuse(`${node.from} ${node.text} and ${host.from} ${host.text} name two nodes. Keep one of them.`);
 }
 
@@ -167,11 +168,7 @@ function required(flag: string, value: string | undefined): string {
 }
 
 function integerOf(given: Given | undefined): number | undefined {
-  if (given === undefined) return undefined;
-  const { text, from } = given;
-  const number = Number(text);
-  if (NUMBER.test(text) && number >= 1 && number <= NUMBER_MAX) return number;
-  throw misuse(`${from} must be a number from 1 to ${NUMBER_MAX}, got "${text}".`);
+  return given && wholeNumberIn(given.from, given.text, { min: 1, max: NUMBER_MAX });
 }
 
 function chooseNode(config: Config, id: number | undefined, machineNames: readonly string[]): NodeConfig {

@@ -64,7 +64,7 @@ test('the commands change, revoke and delete a role, with effect on its sessions
   const [first, second] = [await assume(arn), await assume(arn)];
   expect([await reads(first), await writes(first)]).toEqual(['ok', 'AccessDenied']);
   expect(await run('predastore role set job --read-write --max-session 90m')).toBe(
-    `${arn}  read-write in backups, sessions of up to 90m\n`,
+    `${arn}  read-write in backups, sessions of up to 1 hour 30 minutes\n`,
   );
   expect(await writes(first)).toBe('ok');
 
@@ -113,7 +113,7 @@ test('the commands warn of an open trust policy, and explain mistakes', async ()
   for (const [command, code, message] of [
     ['role add x --trust-role job', 2, 'say what the role may do'],
     [`role set job --policy ${file} --read-only`, 2, 'cannot be combined'],
-    ['role set job --max-session 13h', 2, 'from 1h to 12h'],
+    ['role set job --max-session 13h', 2, 'from 1 hour to 12 hours'],
     ['role remove absent', 3, 'no role absent'],
     ['session revoke IMPORTED', 2, 'use predastore key remove'],
   ]) {

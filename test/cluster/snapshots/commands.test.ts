@@ -67,11 +67,11 @@ test('a schedule runs, survives a restart, and keeps its snapshot when it is del
   await snapshot('restore', String(LastSnapshot), 'two', '--dry-run');
   await cluster.stop(1);
   await cluster.restart(1);
-  const text = expect.stringMatching(/one two every 365d, keep 2\n {2}last run .*: snapshot \d+/);
+  const text = expect.stringMatching(/one two every 365 days, keep 2\n {2}last run .*: snapshot \d+/);
   expect(await callers.operator('schedules')).toEqual({ code: 0, text });
   const replace = ['schedule', 'yearly', '--bucket', 'two', '--every', '365d', '--keep', '2'];
   expect((await snapshot(...replace)).text).toMatch(
-    /was: one two every 365d.*\n.*no more snapshots of one\./,
+    /was: one two every 365 days.*\n.*no more snapshots of one\./,
   );
   expect((await snapshot(...replace)).text).not.toContain('replaced');
   expect((await snapshot('unschedule', 'yearly')).code).toBe(0);

@@ -158,7 +158,7 @@ test('a person gets nothing permanent, and one command ends what the person hold
     policy: policyOf(allow(['*', 'iam:*'])),
   });
   const limited = await cluster.predastore('role', 'set', RoleArn, '--max-key-age', '2d');
-  expect(limited.text).toContain('keys of up to 2d');
+  expect(limited.text).toContain('keys of up to 2 days');
   const signIn = async (claims = {}) =>
     new STS(optionsOf(undefined)).assumeRoleWithWebIdentity({
       RoleArn,

@@ -15,6 +15,7 @@ import { runTransitions, untilMoved, untilTransitioned } from './class-wait.ts';
 import { printReply, withCalls, type NodeCalls } from './node-calls.ts';
 import { codeOf } from './rs.ts';
 import { waitUntil } from './wait-until.ts';
+import { wholeNumberIn } from '../values/numbers.ts';
 
 type Request = RequestOf<'AdminStorageClasses'>;
 type Reply = ReplyOf<'AdminStorageClasses'>;
@@ -68,16 +69,14 @@ function definitionOf({ kind: given, code, copies, overflow }: Flags): Request {
   if (code !== undefined && copies !== undefined) throw misuse('Give either --code or --copies.');
   return {
     kind,
-    ...(code !== undefined && codeOf(code, 'predastore class set STANDARD_IA --kind hdd --code 4+2')),
+    ...(code !== undefined && codeOf('--code', code)),
     ...(copies !== undefined && copiesOf(copies)),
     ...(overflow !== undefined && { overflow: nameOf(overflow) }),
   };
 }
 
 function copiesOf(text: string): Request {
-  if (/^[1-9]\d*$/.test(text) && Number(text) <= SHARDS_MAX)
-    return { data_shards: 1, parity_shards: Number(text) - 1 };
-  throw misuse(`${JSON.stringify(text)} is not a number of copies. Give one from 1 to ${SHARDS_MAX}.`);
+  return { data_shards: 1, parity_shards: wholeNumberIn('--copies', text, { min: 1, max: SHARDS_MAX }) - 1 };
 }
 
 function isClass(text: string | undefined): text is StorageClassName {

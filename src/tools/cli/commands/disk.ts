@@ -8,7 +8,6 @@ import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { DISK_KINDS, type DiskKind } from '../../../base/core/disk-kind.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
-import { timeLeftText } from '../durations.ts';
 import type { DISK } from '../declarations/disk.ts';
 import type { Input } from '../input.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
@@ -16,6 +15,8 @@ import { printMessage } from '../terminal.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { withCalls, type NodeCalls } from './node-calls.ts';
 import { warnOfUnusableSpace } from './unusable-space.ts';
+import { nodeIdIn } from '../values/numbers.ts';
+import { timeLeftText } from '../values/periods.ts';
 
 type Reply = ReplyOf<'AdminDisks'>;
 
@@ -24,14 +25,12 @@ const CHANGE_TIMEOUT_MS = 120_000;
 
 export async function disk(input: Input<typeof DISK>): Promise<number> {
   const { subcommand, flags } = input;
-  if (flags.node !== undefined && !/^[1-9]\d{0,4}$/.test(flags.node))
-    throw misuse(`--node must be the id of a node, got "${flags.node}".`);
+  const id = flags.node === undefined ? undefined : nodeIdIn('--node', flags.node);
   const request = requestOf(input);
   return withCalls(input, async (calls, access) => {
     const nodes = await calls.storageNodes();
-    if (subcommand === 'list')
-      return list(calls, flags.node === undefined ? nodes : [named(flags.node, nodes)], flags);
-    const node = flags.node === undefined ? localNode(nodes, access) : named(flags.node, nodes);
+    if (subcommand === 'list') return list(calls, id === undefined ? nodes : [named(id, nodes)], flags);
+    const node = id === undefined ? localNode(nodes, access) : named(id, nodes);
     const answer = await calls.ask<Reply>(node, 'AdminDisks', { node, ...request }, CHANGE_TIMEOUT_MS);
     if (answer.kind === 'silent') throw failureOf(node, answer.reason);
     const { result } = answer;
@@ -71,8 +70,8 @@ function kindOf(name: string | undefined): DiskKind {
   return kind;
 }
 
-function named(id: string, nodes: readonly NodeId[]): NodeId {
-  const node = nodes.find((known) => known === Number(id));
+function named(id: NodeId, nodes: readonly NodeId[]): NodeId {
+  const node = nodes.find((known) => known === id);
   if (node === undefined)
     throw notFound(`there is no storage node ${id}. The nodes are: ${nodes.join(', ')}.`);
   return node;
@@ -81,7 +80,7 @@ function named(id: string, nodes: readonly NodeId[]): NodeId {
 /** The installed node, that of PREDASTORE_NODE, the only node, or the one with an address of this machine. */
 function localNode(nodes: readonly NodeId[], { config, node: installed }: ClusterAccess): NodeId {
   const variable = String(installed?.id ?? process.env['PREDASTORE_NODE'] ?? '');
-  if (variable !== '') return named(variable, nodes);
+  if (variable !== '') return named(nodeIdIn('PREDASTORE_NODE', variable), nodes);
   const addresses = Object.values(networkInterfaces()).flatMap((entries = []) => entries);
   const names = [hostname(), ...addresses.map(({ address }) => address)].filter((name) => !isLoopback(name));
   const here = (config === undefined ? [] : processNodes(config)).filter(({ host }) => names.includes(host));

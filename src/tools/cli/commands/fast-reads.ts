@@ -12,6 +12,7 @@ import type { Input } from '../input.ts';
 import { CommandError, EXIT, misuse, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { printReply, withCalls, type NodeCalls } from './node-calls.ts';
+import { wholeNumberIn } from '../values/numbers.ts';
 
 type Flags = Input<typeof BUCKET_FAST_READS>['flags'];
 type Conversion = ReplyOf<'AdminConvertBucket'>;
@@ -116,9 +117,7 @@ function rulesOf(flags: Flags): NonNullable<Request['rules']> {
 
 function leaseMsOf(text: string): number {
   const { leaseMsMin, leaseMsMax } = FAST_READ_LIMITS;
-  const leaseMs = Number(text);
-  if (/^\d+$/.test(text) && leaseMs >= leaseMsMin && leaseMs <= leaseMsMax) return leaseMs;
-  throw misuse(`--lease-ms takes a number from ${leaseMsMin} to ${leaseMsMax}, not "${text}"`);
+  return wholeNumberIn('--lease-ms', text, { min: leaseMsMin, max: leaseMsMax });
 }
 
 function linesOf(reply: ReplyOf<'AdminFastReads'>): string[] {

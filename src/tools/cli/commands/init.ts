@@ -19,14 +19,8 @@ import { CLUSTER_PORT_OFFSET } from '../../../contracts/config/settings/topology
 import type { INIT } from '../declarations/enrollment.ts';
 import type { Input } from '../input.ts';
 import { EXIT, misuse } from '../command.ts';
-import {
-  checkedAddress,
-  portOf,
-  refuseBeside,
-  runSetup,
-  warn,
-  type Description,
-} from '../setup/run-setup.ts';
+import { checkedAddress, refuseBeside, runSetup, warn, type Description } from '../setup/run-setup.ts';
+import { portIn } from '../values/numbers.ts';
 
 export async function init(input: Input<typeof INIT>): Promise<number> {
   const { flags } = input;
@@ -61,13 +55,13 @@ function addressesOf(named: string | undefined): Pick<FirstNode, 'host' | 'follo
 }
 
 function portsOf(flags: Input<typeof INIT>['flags']): Omit<FirstNode, 'host' | 'region'> {
-  const natsPort = portOf('--nats-port', flags['nats-port']) ?? DEFAULT_NODE.natsPort;
-  const clusterPort = portOf('--cluster-port', flags['cluster-port']) ?? natsPort + CLUSTER_PORT_OFFSET;
+  const natsPort = portIn('--nats-port', flags['nats-port']) ?? DEFAULT_NODE.natsPort;
+  const clusterPort = portIn('--cluster-port', flags['cluster-port']) ?? natsPort + CLUSTER_PORT_OFFSET;
   if (clusterPort > PORT.max)
     throw misuse(`--nats-port ${natsPort} leaves no default for --cluster-port. Pass one.`);
   return {
-    s3Port: flags['no-s3'] === true ? undefined : (portOf('--port', flags.port) ?? DEFAULT_NODE.s3Port),
-    shardPort: portOf('--shard-port', flags['shard-port']) ?? DEFAULT_NODE.shardPort,
+    s3Port: flags['no-s3'] === true ? undefined : (portIn('--port', flags.port) ?? DEFAULT_NODE.s3Port),
+    shardPort: portIn('--shard-port', flags['shard-port']) ?? DEFAULT_NODE.shardPort,
     natsPort,
     clusterPort,
   };

@@ -10,8 +10,9 @@ import { readTextFile } from '../../../base/platform/text-file.ts';
 import type { JOIN } from '../declarations/enrollment.ts';
 import type { Input } from '../input.ts';
 import { EXIT, misuse } from '../command.ts';
-import { checkedAddress, portOf, refuseBeside, runSetup, warn } from '../setup/run-setup.ts';
+import { checkedAddress, refuseBeside, runSetup, warn } from '../setup/run-setup.ts';
 import { clusterOfNode } from './default-node.ts';
+import { decimalIn, portIn } from '../values/numbers.ts';
 
 const TOKEN_BYTES_MAX = 4096;
 /** The limit of `s3.admin.membership`. */
@@ -21,8 +22,8 @@ export async function join(input: Input<typeof JOIN>): Promise<number> {
   const { flags } = input;
   const wanted = {
     host: checkedAddress(flags.address),
-    s3Port: portOf('--port', flags.port),
-    shardPort: portOf('--shard-port', flags['shard-port']),
+    s3Port: portIn('--port', flags.port),
+    shardPort: portIn('--shard-port', flags['shard-port']),
     domain: domainOf(flags.domain),
     weight: weightOf(flags.weight),
     onlyRole: onlyRoleOf(flags),
@@ -77,9 +78,7 @@ function readTokenFile(file: string): string {
 
 function weightOf(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
-  const weight = Number(text);
-  if (weight >= RING_WEIGHT_MIN && weight <= RING_WEIGHT_MAX) return weight;
-  throw misuse(`--weight must be a number from ${RING_WEIGHT_MIN} to ${RING_WEIGHT_MAX}, got "${text}".`);
+  return decimalIn('--weight', text, { min: RING_WEIGHT_MIN, max: RING_WEIGHT_MAX });
 }
 
 function domainOf(text: string | undefined): string | undefined {

@@ -4,7 +4,6 @@ import { policyWithScope, type KeyScope } from '../../../auth/policy/key-scope.t
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
 import { messageOf } from '../../../base/core/errors.ts';
-import { systemClock } from '../../../base/platform/clock.ts';
 import { readPrivateText } from '../../../base/platform/text-file.ts';
 import type { KEY } from '../declarations/key.ts';
 import type { Input } from '../input.ts';
@@ -18,6 +17,7 @@ import { readPolicyFile } from './policy-file.ts';
 import { findPublicEndpoint } from './public-endpoint.ts';
 import { keptKeyLines, warnOfSilentNodes } from './revocation-notes.ts';
 import { exportLine } from './shell-lines.ts';
+import { timeIn, timeWords } from '../values/times.ts';
 
 type Flags = Input<typeof KEY>['flags'];
 type Key = ReplyOf<'AdminListKeys'>['keys'][number];
@@ -69,7 +69,8 @@ async function create(calls: NodeCalls, { flags, account, access, label }: Asked
     exportLine('AWS_SECRET_ACCESS_KEY', made.secret_access_key),
   ]);
   // Print this to standard error, because a shell evaluates standard output.
-  if (flags.json !== true) printMessage(`${describe(made, label)}. The secret is shown only once.`);
+  if (flags.json !== true)
+    printMessage(`${describe(made, label)}. The secret is shown only once.`, ...expiryLines(flags, made));
   if (flags.json !== true && endpoint.endpoint !== undefined)
     printMessage(`The endpoint is ${endpoint.endpoint}.`, ...notes);
   if (made.is_admin === true) printMessage(...ADMIN_WARNING);
@@ -116,7 +117,7 @@ async function limit(calls: NodeCalls, { flags, id, label }: Asked): Promise<voi
     (sent) => calls.askAny('AdminLimitKey', { access_key_id: id, ...sent }),
     async () => (await find(calls, id)).policy ?? '',
   );
-  report(flags, changed, [`${id}  ${describe(changed, label)}`]);
+  report(flags, changed, [`${id}  ${describe(changed, label)}`, ...expiryLines(flags, changed)]);
 }
 
 /**
@@ -197,17 +198,16 @@ function policyIn(file: string): string {
   return text;
 }
 
-const SPAN = /^(\d{1,5})([dh])$/;
-const HOUR_MS = 3_600_000;
+/** In seconds from now. */
+const LIFETIMES = { min: 0, max: 99_999 * 86_400 };
 
 function endOf(text: string): string {
-  if (text === 'never') return '';
-  const [, count, unit] = SPAN.exec(text) ?? [];
-  if (count !== undefined)
-    return new Date(systemClock.nowMs() + Number(count) * (unit === 'd' ? 24 : 1) * HOUR_MS).toISOString();
-  const endMs = Date.parse(text);
-  if (Number.isNaN(endMs)) throw misuse(`--expires ${text}: write it like 30d, 12h or 2027-01-31`);
-  return new Date(endMs).toISOString();
+  return text === 'never' ? '' : timeIn('--expires', text, LIFETIMES);
+}
+
+/** Says in words what `--expires` has meant. */
+function expiryLines(flags: Flags, { expires }: Pick<Key, 'expires'>): string[] {
+  return flags.expires === undefined || expires === '' ? [] : [`It expires on ${timeWords(expires)}.`];
 }
 
 const STATUS_TEXTS = {

@@ -10,6 +10,9 @@ import type { Input } from '../input.ts';
 import { report, say } from '../command.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
+import { wholeNumberIn } from '../values/numbers.ts';
+
+const WAITING_DAYS = { min: 7, max: 30 };
 
 type Request = RequestOf<'AdminKms'>;
 type Reply = ReplyOf<'AdminKms'>;
@@ -68,7 +71,7 @@ function requestOf({ flags, subcommand, args }: Input<typeof KMS>, account: stri
     alias,
     description,
     guard: flags['vault-key'] ?? flags.guard,
-    days: days === undefined ? undefined : Number(days),
+    days: days === undefined ? undefined : wholeNumberIn('--days', days, WAITING_DAYS),
   });
 }
 

@@ -2,7 +2,6 @@
 
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { errorCodeOf } from '../../../base/core/errors.ts';
-import { NODE_ID_MAX } from '../../../base/core/ids.ts';
 import { nodeList } from '../../../cluster/health/phrases.ts';
 import type { METADATA } from '../declarations/metadata.ts';
 import type { Input } from '../input.ts';
@@ -10,6 +9,7 @@ import { EXIT, misuse, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { withCalls, type NodeCalls } from './node-calls.ts';
 import { retryDuringOutage, waitUntil } from './wait-until.ts';
+import { nodeIdIn } from '../values/numbers.ts';
 
 type Members = ReplyOf<'AdminMetadata'>;
 
@@ -85,8 +85,7 @@ function requestOf({
 }
 
 function idOf(word: string): number {
-  if (/^[1-9]\d*$/.test(word) && Number(word) <= NODE_ID_MAX) return Number(word);
-  throw misuse(`"${word}" is not a node ID. See "predastore node list".`);
+  return nodeIdIn('A node ID', word);
 }
 
 /** Prints on standard error what the change waits for, whenever that is something else. */

@@ -7,12 +7,13 @@ import { MIB, RING_WEIGHT_MAX, RING_WEIGHT_MIN } from '../../../base/core/limits
 import type { Membership } from '../../../cluster/health/verdict.ts';
 import { releaseText } from '../../../base/platform/version.ts';
 import { counted } from '../../../base/core/amounts.ts';
-import { timeLeftText } from '../durations.ts';
 import type { NODE } from '../declarations/node.ts';
 import type { Input } from '../input.ts';
 import { misuse, report } from '../command.ts';
 import { NodeCalls, withCalls, type NodeAnswer } from './node-calls.ts';
-import { askRing, nodeIdOf, untilDrained } from './ring-calls.ts';
+import { askRing, untilDrained } from './ring-calls.ts';
+import { decimalIn, nodeIdIn } from '../values/numbers.ts';
+import { timeLeftText } from '../values/periods.ts';
 
 const DOMAIN_PATTERN = /^\P{C}{1,255}$/u;
 /** Counting reads every record: a minute for a million. */
@@ -89,7 +90,7 @@ function requestOf({
   >;
 }): RequestOf<'AdminMembership'> {
   if (subcommand === 'list') return {};
-  const changed = nodeIdOf(id, `predastore node ${subcommand} ID [CLUSTER]`);
+  const changed = nodeIdIn('The node ID', id);
   if (subcommand === 'set' && flags.weight === undefined && flags.domain === undefined)
     throw misuse('there is nothing to change. Give --weight, --domain or both.');
   const placement = { ...weightOf(flags.weight), ...domainOf(flags.domain) };
@@ -99,11 +100,7 @@ function requestOf({
 function weightOf(text: string | undefined): RequestOf<'AdminMembership'> {
   if (text === undefined) return {};
   if (text === 'auto') return { auto_weight: true };
-  const weight = /^\d*\.?\d+$/.test(text) ? Number(text) : 0;
-  if (weight >= RING_WEIGHT_MIN && weight <= RING_WEIGHT_MAX) return { weight };
-  throw misuse(
-    `--weight must be "auto" or a number from ${RING_WEIGHT_MIN} to ${RING_WEIGHT_MAX}, got "${text}".`,
-  );
+  return { weight: decimalIn('--weight', text, { min: RING_WEIGHT_MIN, max: RING_WEIGHT_MAX }) };
 }
 
 function domainOf(domain: string | undefined): RequestOf<'AdminMembership'> {

@@ -9,7 +9,8 @@ import type { Input } from '../input.ts';
 import { misuse, report } from '../command.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
-import { numberIn } from './usage.ts';
+import { largeCountIn } from '../values/numbers.ts';
+import { bytesPerSecondIn } from '../values/sizes.ts';
 
 type Entry = ReplyOf<'AdminRateLimits'>['limits'][number];
 type Flags = Input<typeof BUCKET_RATE_LIMIT>['flags'];
@@ -34,8 +35,10 @@ function changeOf(flags: Flags): RequestOf<'AdminSetRateLimit'> | undefined {
   if (hasNumbers && lift) throw misuse('--lift removes the whole limit: leave out --requests and --bytes');
   return {
     ...targetOf(flags),
-    ...(requests !== undefined && { requests_per_second: atLeast('--requests', requests, 1) }),
-    ...(bytes !== undefined && { bytes_per_second: atLeast('--bytes', bytes, RATE_LIMIT_BYTES_MIN) }),
+    ...(requests !== undefined && { requests_per_second: largeCountIn('--requests', requests, { min: 1 }) }),
+    ...(bytes !== undefined && {
+      bytes_per_second: bytesPerSecondIn('--bytes', bytes, RATE_LIMIT_BYTES_MIN),
+    }),
   };
 }
 
@@ -46,12 +49,6 @@ function targetOf({ bucket, account }: Flags): Entry {
   if (!ACCOUNT_ID_PATTERN.test(account))
     throw misuse(`--account takes a name or twelve digits, not "${account}"`);
   return { account };
-}
-
-function atLeast(flag: string, text: string, min: number): number {
-  const value = numberIn(flag, text);
-  if (value < min) throw misuse(`${flag} must be at least ${min}; --lift removes a limit`);
-  return value;
 }
 
 async function listed(calls: NodeCalls, { bucket, account }: Flags): Promise<readonly Entry[]> {

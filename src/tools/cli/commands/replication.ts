@@ -9,6 +9,7 @@ import type { Input } from '../input.ts';
 import { misuse, notFound, report, say } from '../command.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
 import { refillLost, reviewRefill } from './refill.ts';
+import { wholeNumberIn } from '../values/numbers.ts';
 
 const STATES = ['pending', 'failed', 'excluded'] as const;
 const LIST_LIMIT = 1000;
@@ -95,8 +96,7 @@ async function ask<Name extends 'AdminReplicationList' | 'AdminReplicationRetry'
 }
 
 async function list(calls: NodeCalls, flags: Flags): Promise<number> {
-  const limit = Number(flags.limit ?? LIST_LIMIT);
-  if (!Number.isSafeInteger(limit) || limit < 1) throw usageError('--limit must be a positive whole number');
+  const limit = flags.limit === undefined ? LIST_LIMIT : wholeNumberIn('--limit', flags.limit, { min: 1 });
   const state = STATES.find((name) => name === flags.state);
   if (state !== flags.state) throw usageError('--state must be pending, failed or excluded');
   const query = { ...selectionOf(flags), ...(state !== undefined && { state }) };

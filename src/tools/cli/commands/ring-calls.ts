@@ -1,18 +1,13 @@
 // Sends the requests of `predastore node` that read or change the placement ring.
 
 import { PredastoreError } from '../../../base/core/errors.ts';
-import { NODE_ID_MAX, nodeId, type NodeId } from '../../../base/core/ids.ts';
+import { type NodeId } from '../../../base/core/ids.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
 import type { Membership } from '../../../cluster/health/verdict.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import { CommandError, EXIT, misuse, notFound } from '../command.ts';
 import type { NodeCalls } from './node-calls.ts';
 import { waitUntil } from './wait-until.ts';
-
-export function nodeIdOf(text: string, usage: string): NodeId {
-  if (/^[1-9]\d{0,4}$/.test(text) && Number(text) <= NODE_ID_MAX) return nodeId(Number(text));
-  throw misuse(`invalid node ID. Usage: ${usage}`);
-}
 
 /** Returns the reply of the first node that answers. A refusal counts as a reply, and is thrown. */
 export async function askRing(

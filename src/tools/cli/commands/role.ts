@@ -18,7 +18,7 @@ import { accountLabels } from './account-names.ts';
 import { allPages, withCalls, type NodeCalls } from './node-calls.ts';
 import { readPolicyFile, readTrustPolicyFile } from './policy-file.ts';
 import { warnOfSilentNodes } from './revocation-notes.ts';
-import { periodSeconds, periodText } from '../durations.ts';
+import { periodIn, periodWords } from '../values/periods.ts';
 
 type Flags = Input<typeof ROLE>['flags'];
 type Role = ReplyOf<'AdminListRoles'>['roles'][number];
@@ -152,8 +152,12 @@ function settingsIn(flags: Flags): Settings {
     ...permissionsIn(flags),
     ...trustIn(flags),
     ...(description !== undefined && { description }),
-    ...(maxSession !== undefined && { max_session_seconds: sessionSecondsIn(maxSession) }),
-    ...(maxKeyAge !== undefined && { max_key_seconds: keySecondsIn(maxKeyAge) }),
+    ...(maxSession !== undefined && {
+      max_session_seconds: periodIn('--max-session', maxSession, ROLE_SESSION_SECONDS),
+    }),
+    ...(maxKeyAge !== undefined && {
+      max_key_seconds: periodIn('--max-key-age', maxKeyAge, ROLE_KEY_SECONDS),
+    }),
   };
 }
 
@@ -186,27 +190,13 @@ function trustIn(flags: Flags): Settings {
   return { trust_policy: readTrustPolicyFile(file) };
 }
 
-function keySecondsIn(text: string): number {
-  const seconds = periodSeconds(text, 'dhm');
-  if (seconds >= ROLE_KEY_SECONDS.min && seconds <= ROLE_KEY_SECONDS.max) return seconds;
-  throw misuse(`--max-key-age ${text}: give a time from 1h to 365d, such as 12h or 7d`);
-}
-
-function sessionSecondsIn(text: string): number {
-  const seconds = periodSeconds(text, 'dhm');
-  if (seconds >= ROLE_SESSION_SECONDS.min && seconds <= ROLE_SESSION_SECONDS.max) return seconds;
-  throw misuse(`--max-session ${text}: give a time from 1h to 12h, such as 8h or 90m`);
-}
-
 function describe({ arn, description, scope, ...limits }: Role): string {
   const access = scope?.read_only === true ? 'read-only' : 'read-write';
   return `${arn}  ${[
     ...(description === '' ? [] : [JSON.stringify(description)]),
     ...(scope === undefined ? [] : [`${access} in ${scope.buckets.join(' ') || 'all buckets'}`]),
-    `sessions of up to ${periodText(limits.max_session_seconds, 'm')}`,
-    ...(limits.max_key_seconds === undefined
-      ? []
-      : [`keys of up to ${periodText(limits.max_key_seconds, 'm')}`]),
+    `sessions of up to ${periodWords(limits.max_session_seconds)}`,
+    ...(limits.max_key_seconds === undefined ? [] : [`keys of up to ${periodWords(limits.max_key_seconds)}`]),
   ].join(', ')}`;
 }
 

@@ -13,11 +13,13 @@ import { CommandError, EXIT, misuse, report } from '../command.ts';
 import { withCalls, type NodeAnswer, type NodeCalls } from './node-calls.ts';
 import { warnOfUnusableSpace } from './unusable-space.ts';
 import { retryDuringOutage, waitUntil } from './wait-until.ts';
+import { erasureCodeIn, wholeNumberIn } from '../values/numbers.ts';
+import { mibPerSecondIn } from '../values/sizes.ts';
 
 const PROGRESS_INTERVAL_MS = 10_000;
 /** Requests fail for a few seconds when a third machine joins and the metadata moves to three servers. */
 const OUTAGE = { limitMs: 30_000, pauseMs: 500, notice: 'Waiting for the nodes to answer.' };
-const LIMIT_MIB_MAX = 100_000;
+const LIMITS_MIB = { min: 1, max: 100_000 };
 const REFUSED = 'InvalidRequest: ';
 const NOT_READY = `${REFUSED}No ready answer`;
 /** The cluster has the first of these states that any node has. */
@@ -57,37 +59,26 @@ function requestOf({ subcommand, flags, args: [argument = ''] }: Input<typeof RS
   if (subcommand === 'pause' && flags.wait === true)
     throw misuse('rs pause has nothing to wait for. Omit --wait.');
   if (subcommand === 'status') return {};
-  if (subcommand === 'limit') return { action: subcommand, limit_mib_per_second: limitOf(argument) };
+  if (subcommand === 'limit')
+    return { action: subcommand, limit_mib_per_second: mibPerSecondIn('MIB', argument, LIMITS_MIB) };
   if (subcommand !== 'set') return { action: subcommand };
   const floor = flags['write-floor'];
   return {
     action: subcommand,
-    ...codeOf(argument, 'predastore rs set 4+2'),
-    ...(floor !== undefined && { write_floor: floorOf(floor) }),
-    ...(flags.limit !== undefined && { limit_mib_per_second: limitOf(flags.limit) }),
+    ...codeOf('The code', argument),
+    ...(floor !== undefined && {
+      write_floor: wholeNumberIn('--write-floor', floor, { min: 1, max: SHARDS_MAX }),
+    }),
+    ...(flags.limit !== undefined && {
+      limit_mib_per_second: mibPerSecondIn('--limit', flags.limit, LIMITS_MIB),
+    }),
     ...(flags.force === true && { force: true }),
   };
 }
 
-export function codeOf(text: string, example: string): Pick<Request, 'data_shards' | 'parity_shards'> {
-  const [, data, parity] = /^([1-9]\d*)\+(\d+)$/.exec(text) ?? [];
-  if (Number(data) + Number(parity) <= SHARDS_MAX)
-    return { data_shards: Number(data), parity_shards: Number(parity) };
-  throw misuse(
-    `${JSON.stringify(text)} is not an erasure code. Write K+M with at most ${SHARDS_MAX} shards, as in: ${example}`,
-  );
-}
-
-function floorOf(text: string): number {
-  if (/^[1-9]\d*$/.test(text) && Number(text) <= SHARDS_MAX) return Number(text);
-  throw misuse(`${JSON.stringify(text)} is not a write floor. Give a number of shards from K to K + M.`);
-}
-
-function limitOf(text: string): number {
-  if (/^\d+(\.\d+)?$/.test(text) && Number(text) >= 1 && Number(text) <= LIMIT_MIB_MAX) return Number(text);
-  throw misuse(
-    `${JSON.stringify(text)} is not a rate limit. Give MiB per second from 1 to ${LIMIT_MIB_MAX}.`,
-  );
+export function codeOf(name: string, text: string): Pick<Request, 'data_shards' | 'parity_shards'> {
+  const { k, m } = erasureCodeIn(name, text);
+  return { data_shards: k, parity_shards: m };
 }
 
 /** Every action can be repeated, so a node that does not answer is followed by the next one. */

@@ -17,8 +17,8 @@ import { EXIT, misuse, report } from '../command.ts';
 import type { NODE } from '../declarations/node.ts';
 import type { Input } from '../input.ts';
 import { printMessage } from '../terminal.ts';
-import { nodeIdOf } from './ring-calls.ts';
 import { localNode } from './start-alone.ts';
+import { nodeIdIn } from '../values/numbers.ts';
 
 const USAGE = 'predastore node set-addresses 1=10.0.1.1,2=10.0.1.2';
 
@@ -61,7 +61,7 @@ function addressesIn(text: string): ReadonlyMap<NodeId, string> {
   for (const pair of text.split(',')) {
     const [, number = '', host] = /^(.*?)=(.*)$/.exec(pair.trim()) ?? [];
     if (host === undefined) throw misuse(`"${pair}" is not ID=ADDRESS. Usage: ${USAGE}`);
-    const [id, failure] = [nodeIdOf(number, USAGE), dialHost(host)];
+    const [id, failure] = [nodeIdIn('The ID in ID=ADDRESS', number), dialHost(host)];
     if (failure !== undefined) throw misuse(failure.join('. '));
     if (addresses.has(id)) throw misuse(`node ${id} is named twice. Give it one address.`);
     addresses.set(id, host);

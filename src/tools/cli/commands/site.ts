@@ -1,6 +1,7 @@
 // predastore replication site add|set|list|remove: the other stores that buckets replicate to.
 
 import { text as streamText } from 'node:stream/consumers';
+import { PORT } from '../../../contracts/config/address.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { SITE_CA_BYTES_MAX } from '../../../contracts/sites.ts';
 import { readPrivateText, readTextFile } from '../../../base/platform/text-file.ts';
@@ -9,6 +10,8 @@ import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { printOutcome, type NodeCalls, type Outcome } from './node-calls.ts';
+import { wholeNumberIn } from '../values/numbers.ts';
+import { mibPerSecondIn } from '../values/sizes.ts';
 
 type Flags = Input<typeof REPLICATION_SITE>['flags'];
 type Entry = ReplyOf<'AdminAddSite'>;
@@ -78,8 +81,10 @@ function optionsIn(flags: Flags): Settings {
   const settings = {
     ...(given('region', region) && { region }),
     ...(given('ca', ca) && { ca: readTextFile(ca, 'CA certificate', SITE_CA_BYTES_MAX) }),
-    ...(given('quic_port', port) && { quic_port: wholeNumber('--quic-port', port) }),
-    ...(given('rate_mib', rate) && { rate_mib: wholeNumber('--rate-mib', rate) }),
+    ...(given('quic_port', port) && {
+      quic_port: wholeNumberIn('--quic-port', port, { min: 0, max: PORT.max }),
+    }),
+    ...(given('rate_mib', rate) && { rate_mib: rateOf(rate) }),
     ...(given('full_speed', hours) && { full_speed: hours }),
   };
   return unset.length === 0 ? settings : { ...settings, unset };
@@ -92,9 +97,10 @@ async function secretIn({ 'secret-file': file }: Flags): Promise<Settings> {
   return { secret_access_key: secret };
 }
 
-function wholeNumber(flag: string, text: string): number {
-  if (!/^\d{1,9}$/.test(text)) throw misuse(`${flag} takes a whole number or "none", not "${text}"`);
-  return Number(text);
+function rateOf(text: string): number {
+  const mib = mibPerSecondIn('--rate-mib', text, { min: 0, max: 999_999_999 });
+  if (Number.isInteger(mib)) return mib;
+  throw misuse(`--rate-mib takes whole MiB per second, such as ${Math.ceil(mib)}, not "${text}".`);
 }
 
 const ACCOUNT_NOTES: Readonly<Record<Entry['accounts_from'], string>> = {

@@ -1,8 +1,7 @@
-// Parses the scopes, names and periods that the snapshot commands take.
+// Parses the scopes and names that the snapshot commands take, and limits their periods.
 
 import type { RequestOf } from '../../../contracts/operations.ts';
 import {
-  LOCK_DAYS_MAX,
   NAMED_BUCKETS_MAX,
   PERIOD_SECONDS_MAX,
   SNAPSHOT_NAME,
@@ -11,7 +10,6 @@ import type { SNAPSHOT } from '../declarations/snapshot.ts';
 import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
 import { parseBucket } from '../store/location.ts';
-import { periodSeconds } from '../durations.ts';
 
 export function scopeIn({
   bucket: names,
@@ -32,8 +30,5 @@ export function nameIn(text: string): string {
   );
 }
 
-export function secondsIn(what: string, text: string): number {
-  const seconds = periodSeconds(text);
-  if (seconds > 0 && seconds <= PERIOD_SECONDS_MAX) return seconds;
-  throw misuse(`${what} takes a period such as 15m, 12h or 30d, at most ${LOCK_DAYS_MAX}d, not "${text}"`);
-}
+/** The shortest and the longest period of a lock or a schedule, in seconds. */
+export const PERIODS = { min: 1, max: PERIOD_SECONDS_MAX };

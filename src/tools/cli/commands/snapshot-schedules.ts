@@ -5,28 +5,29 @@ import { INTERVAL_SECONDS_MIN, OPERATOR_OWNER } from '../../../contracts/snapsho
 import type { SNAPSHOT } from '../declarations/snapshot.ts';
 import type { Input } from '../input.ts';
 import { EXIT, misuse, report } from '../command.ts';
-import { nameIn, scopeIn, secondsIn } from './snapshot-arguments.ts';
+import { nameIn, PERIODS, scopeIn } from './snapshot-arguments.ts';
 import { withSnapshotCalls } from './snapshot-calls.ts';
 import { pagesOf, type Ask } from './tenant-calls.ts';
-import { periodText } from '../durations.ts';
+import { wholeNumberIn } from '../values/numbers.ts';
+import { periodIn, periodWords } from '../values/periods.ts';
 
 type Schedule = ReplyOf<'ListSnapshotSchedules'>['Schedules'][number];
 type Settings = Omit<Schedule, 'Owner'>;
+
+const KEEP_COUNTS = { min: 1, max: 999_999_999 };
 
 export function schedule(input: Input<typeof SNAPSHOT>): Promise<number> {
   const { every, keep, 'keep-for': keepFor, lock } = input.flags;
   if (every === undefined || (keep ?? keepFor) === undefined)
     throw misuse('a schedule needs --every PERIOD, and --keep N or --keep-for PERIOD');
-  if (keep !== undefined && !/^[1-9]\d{0,8}$/.test(keep)) throw misuse('--keep takes a number from 1');
   const request = {
     Name: nameIn(input.args[0] ?? ''),
     ...scopeIn(input.flags),
-    IntervalSeconds: secondsIn('--every', every),
-    ...(keep !== undefined && { KeepCount: Number(keep) }),
-    ...(keepFor !== undefined && { KeepSeconds: secondsIn('--keep-for', keepFor) }),
-    ...(lock !== undefined && { LockSeconds: secondsIn('--lock', lock) }),
+    IntervalSeconds: periodIn('--every', every, { ...PERIODS, min: INTERVAL_SECONDS_MIN }),
+    ...(keep !== undefined && { KeepCount: wholeNumberIn('--keep', keep, KEEP_COUNTS) }),
+    ...(keepFor !== undefined && { KeepSeconds: periodIn('--keep-for', keepFor, PERIODS) }),
+    ...(lock !== undefined && { LockSeconds: periodIn('--lock', lock, PERIODS) }),
   };
-  if (request.IntervalSeconds < INTERVAL_SECONDS_MIN) throw misuse('--every must be at least 1m');
   return withSnapshotCalls(input, async (ask, isOperator) => {
     const owner = isOperator ? (input.flags.account ?? OPERATOR_OWNER) : undefined;
     // An operator also sees the schedules of other owners, and a tenant only its own.
@@ -38,6 +39,7 @@ export function schedule(input: Input<typeof SNAPSHOT>): Promise<number> {
     report(input.flags, document, [`${request.Name}: ${settingsOf(request)}`]);
     const output = input.output(input.flags.json === true, false);
     for (const line of replaced === undefined ? [] : replacementNotes(replaced, request)) output.log(line);
+    for (const line of shortPeriodWarnings(request)) output.log(line);
     return EXIT.ok;
   });
 }
@@ -82,12 +84,25 @@ function replacementNotes(before: Settings, after: Settings): string[] {
   return notes;
 }
 
+/** Such a period is allowed, but it is usually `6m` written for six months. */
+function shortPeriodWarnings({ IntervalSeconds: interval, KeepSeconds, LockSeconds }: Settings): string[] {
+  const periods = [
+    ['--keep-for', KeepSeconds, 'only the newest snapshot is kept'],
+    ['--lock', LockSeconds, 'each lock ends before the next snapshot is taken'],
+  ] as const;
+  return periods.flatMap(([name, seconds = Infinity, effect]) =>
+    seconds < interval
+      ? `predastore: warning: ${name} is ${periodWords(seconds)}, less than the interval of ${periodWords(interval)}, so ${effect}. For months, write days, such as 180d.`
+      : [],
+  );
+}
+
 function settingsOf(one: Settings): string {
   return [
-    `${one.Buckets?.join(' ') ?? 'all buckets'} every ${periodText(one.IntervalSeconds)}`,
+    `${one.Buckets?.join(' ') ?? 'all buckets'} every ${periodWords(one.IntervalSeconds)}`,
     ...(one.KeepCount === undefined ? [] : [`keep ${one.KeepCount}`]),
-    ...(one.KeepSeconds === undefined ? [] : [`keep for ${periodText(one.KeepSeconds)}`]),
-    ...(one.LockSeconds === undefined ? [] : [`lock for ${periodText(one.LockSeconds)}`]),
+    ...(one.KeepSeconds === undefined ? [] : [`keep for ${periodWords(one.KeepSeconds)}`]),
+    ...(one.LockSeconds === undefined ? [] : [`lock for ${periodWords(one.LockSeconds)}`]),
   ].join(', ');
 }
 

@@ -8,11 +8,13 @@ import type { SNAPSHOT } from '../declarations/snapshot.ts';
 import type { Input } from '../input.ts';
 import { EXIT, misuse, report, reportEvent } from '../command.ts';
 import { onOneLine, parseLocation } from '../store/location.ts';
-import { nameIn, scopeIn, secondsIn } from './snapshot-arguments.ts';
+import { nameIn, PERIODS, scopeIn } from './snapshot-arguments.ts';
 import { withSnapshotCalls } from './snapshot-calls.ts';
 import { restore } from './snapshot-restore.ts';
 import { schedule, schedules, unschedule } from './snapshot-schedules.ts';
 import { pagesOf } from './tenant-calls.ts';
+import { periodIn } from '../values/periods.ts';
+import { timeIn, timeWords } from '../values/times.ts';
 
 type SnapshotInput = Input<typeof SNAPSHOT>;
 type Snapshot = ReplyOf<'CreateSnapshot'>;
@@ -29,11 +31,15 @@ function create(input: SnapshotInput): Promise<number> {
   const request = {
     ...scopeIn(flags),
     ...(flags.name !== undefined && { Name: nameIn(flags.name) }),
-    ...(flags.lock !== undefined && { LockedUntil: timeAfter('--lock', flags.lock) }),
+    ...(flags.lock !== undefined && { LockedUntil: timeAfter(periodIn('--lock', flags.lock, PERIODS)) }),
   };
   return withSnapshotCalls(input, async (ask) => {
     const created = await ask('CreateSnapshot', request);
-    report(flags, created, linesOf(created));
+    const { LockedUntil: end } = created;
+    report(flags, created, [
+      ...linesOf(created),
+      ...(end === undefined ? [] : [`The lock ends on ${timeWords(end)}.`]),
+    ]);
     return EXIT.ok;
   });
 }
@@ -67,22 +73,18 @@ function remove(input: SnapshotInput): Promise<number> {
 
 function lock(input: SnapshotInput): Promise<number> {
   const [reference = '', until = ''] = input.args;
-  const request = { Snapshot: reference, LockedUntil: lockEndIn(until) };
+  const request = { Snapshot: reference, LockedUntil: timeIn('UNTIL', until, PERIODS) };
   return withSnapshotCalls(input, async (ask) => {
     const locked = await ask('LockSnapshot', request);
-    report(input.flags, locked, [`snapshot ${locked.Number} is locked until ${locked.LockedUntil}`]);
+    report(input.flags, locked, [
+      `snapshot ${locked.Number} is locked until ${timeWords(locked.LockedUntil)}`,
+    ]);
     return EXIT.ok;
   });
 }
 
-/** A date means its start in UTC. The node checks a complete time. */
-function lockEndIn(text: string): string {
-  if (/^\d{4}-\d\d-\d\d$/.test(text)) return `${text}T00:00:00Z`;
-  return /^\d{4}-/.test(text) ? text : timeAfter('UNTIL', text);
-}
-
-function timeAfter(what: string, period: string): string {
-  return new Date(systemClock.nowMs() + secondsIn(what, period) * 1000).toISOString();
+function timeAfter(seconds: number): string {
+  return new Date(systemClock.nowMs() + seconds * 1000).toISOString();
 }
 
 function diff(input: SnapshotInput): Promise<number> {

@@ -7,7 +7,7 @@ import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { TASKS } from '../declarations/tasks.ts';
 import type { Input } from '../input.ts';
 import { report } from '../command.ts';
-import { timeLeftText } from '../durations.ts';
+import { timeLeftText } from '../values/periods.ts';
 import { tableLines } from '../table.ts';
 import { startableTasks } from './maintenance.ts';
 import { withCalls } from './node-calls.ts';

@@ -6,7 +6,6 @@ import type { ReplyOf } from '../../../contracts/operations.ts';
 import { decodeJoinToken } from '../../../cluster/enrollment/tokens/join-token.ts';
 import { timeText } from '../../../cluster/enrollment/tokens/token-rules.ts';
 import { counted } from '../../../base/core/amounts.ts';
-import { periodSeconds } from '../durations.ts';
 import type { TOKEN } from '../declarations/enrollment.ts';
 import type { Input } from '../input.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
@@ -15,6 +14,8 @@ import { clusterAccess } from './cluster-access.ts';
 import { draftFor, issueToken } from './issue-token.ts';
 import { withCalls } from './node-calls.ts';
 import { retryDuringOutage } from './wait-until.ts';
+import { wholeNumberIn } from '../values/numbers.ts';
+import { periodIn, periodWords } from '../values/periods.ts';
 
 /** The cluster is unavailable for some seconds while its metadata members change. */
 const OUTAGE = { limitMs: 20_000, pauseMs: 1_000, notice: 'predastore: waiting for the cluster to answer' };
@@ -32,9 +33,12 @@ export function token(input: Input<typeof TOKEN>): Promise<number> {
 }
 
 async function create(input: Input<typeof TOKEN>): Promise<number> {
-  const ttlMs = ttlOf(input.flags.ttl ?? '1h');
-  const uses = usesOf(input.flags.uses ?? '1');
-  const draft = await draftFor(clusterAccess(input), ttlMs, uses);
+  const ttlSeconds = periodIn('--ttl', input.flags.ttl ?? '1h', {
+    min: 1,
+    max: JOIN_TOKEN_TTL_MS_MAX / 1_000,
+  });
+  const uses = wholeNumberIn('--uses', input.flags.uses ?? '1', { min: 1, max: OPEN_JOIN_TOKENS_MAX });
+  const draft = await draftFor(clusterAccess(input), ttlSeconds * 1_000, uses);
   const register = (): Promise<number> =>
     withCalls(input, async (calls) => {
       const { id, text, command, endpoints } = await issueToken(calls, draft);
@@ -45,7 +49,9 @@ async function create(input: Input<typeof TOKEN>): Promise<number> {
         ? 'The cluster has loopback addresses, so only a node on this machine can use this line.'
         : `Run this line as root on ${uses === 1 ? 'the' : 'each'} new machine.`;
       const times = uses === 1 ? 'once' : counted(uses, 'time');
-      printMessage(`${where} Token ${id} works ${times}, until ${expires}. Keep it secret.`);
+      printMessage(
+        `${where} Token ${id} works ${times}, until ${expires} (for ${periodWords(ttlSeconds)}). Keep it secret.`,
+      );
       return EXIT.ok;
     });
   return retryDuringOutage(register, OUTAGE);
@@ -65,17 +71,6 @@ function revoke(input: Input<typeof TOKEN>): Promise<number> {
     report(input.flags, revoked, [lineOf(revoked), ...kept]);
     return EXIT.ok;
   });
-}
-
-function ttlOf(text: string): number {
-  const ttlMs = periodSeconds(text) * 1_000;
-  if (ttlMs > 0 && ttlMs <= JOIN_TOKEN_TTL_MS_MAX) return ttlMs;
-  throw misuse(`--ttl must be from 1s to 7d, such as 30m or 12h, got "${text}".`);
-}
-
-function usesOf(text: string): number {
-  if (/^[1-9]\d*$/.test(text) && Number(text) <= OPEN_JOIN_TOKENS_MAX) return Number(text);
-  throw misuse(`--uses must be a number from 1 to ${OPEN_JOIN_TOKENS_MAX}, got "${text}".`);
 }
 
 function usersOf({ node, address, uses, nodes = [] }: TokenReport): readonly string[] {

@@ -7,11 +7,12 @@ import { nodeList } from '../../../cluster/health/phrases.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import type { TOP } from '../declarations/monitoring.ts';
 import type { Input } from '../input.ts';
-import { misuse, reportEvent, say } from '../command.ts';
+import { reportEvent, say } from '../command.ts';
 import { drawScreen } from '../terminal.ts';
 import { clusterAccess } from './cluster-access.ts';
 import { ClusterWatcher, describeCluster, type NodeState } from './cluster-state.ts';
 import { hourLine, ratesBetween, type Rates, type Traffic } from './traffic.ts';
+import { decimalIn } from '../values/numbers.ts';
 
 const DEFAULT_SECONDS = 2;
 const LONGEST_SECONDS = 3_600;
@@ -60,9 +61,9 @@ export async function top(input: Input<typeof TOP>): Promise<number> {
 }
 
 function secondsIn(text: string | undefined): number {
-  const seconds = Number(text ?? DEFAULT_SECONDS);
-  if (seconds >= 1 && seconds <= LONGEST_SECONDS) return seconds;
-  throw misuse(`--seconds takes 1 to ${LONGEST_SECONDS}, not "${text}"`);
+  return text === undefined
+    ? DEFAULT_SECONDS
+    : decimalIn('--seconds', text, { min: 1, max: LONGEST_SECONDS });
 }
 
 function lookAt(nodes: readonly NodeState[]): Look {

@@ -17,6 +17,8 @@ import { classCapacityLines } from './class-capacity-text.ts';
 import { hasClusterLogin } from './cluster-access.ts';
 import { allPages, withCalls, type NodeCalls } from './node-calls.ts';
 import { pagesOf, withTenantCalls } from './tenant-calls.ts';
+import { largeCountIn } from '../values/numbers.ts';
+import { sizeIn } from '../values/sizes.ts';
 
 type Page = ReplyOf<'AdminUsage'>;
 type BucketUsage = Page['buckets'][number];
@@ -34,8 +36,6 @@ interface ClassReport {
 
 const NO_CLASSES: ClassReport = { fields: {}, lines: [] };
 const COUNT_HINT = '--classes adds up the objects of each class, for which it lists them all.';
-const SIZE = /^([0-9]+)([KMGTP]?)$/i;
-const POWERS = ['', 'K', 'M', 'G', 'T', 'P'];
 
 export async function du(input: Input<typeof DU>): Promise<number> {
   const { flags, cluster } = input;
@@ -115,8 +115,8 @@ export function quota(input: Input<typeof BUCKET_QUOTA>): Promise<number> {
     throw misuse('a quota needs either --bucket NAME or --account ACCOUNT');
   const request = {
     ...targetOf(input.flags),
-    ...(size !== undefined && { quota_bytes: numberIn('--size', size) }),
-    ...(objects !== undefined && { quota_objects: numberIn('--objects', objects) }),
+    ...(size !== undefined && { quota_bytes: sizeIn('--size', size) }),
+    ...(objects !== undefined && { quota_objects: largeCountIn('--objects', objects, { min: 0 }) }),
   };
   return withCalls(input, async (calls) => {
     await calls.askAny('AdminSetQuota', request);
@@ -136,15 +136,6 @@ function newQuotaText({ quota_bytes: bytes, quota_objects: objects }: Quota): st
 
 function targetOf({ bucket, account }: Input<typeof DU>['flags']): { bucket?: string; account?: string } {
   return { ...(bucket !== undefined && { bucket }), ...(account !== undefined && { account }) };
-}
-
-export function numberIn(flag: string, text: string): number {
-  const [, digits, unit = ''] = SIZE.exec(text) ?? [];
-  if (digits === undefined)
-    throw misuse(
-      `${flag} takes a whole number, such as 500M or 10G, not "${text}". K, M, G, T and P are powers of 1024.`,
-    );
-  return Number(digits) * 1024 ** POWERS.indexOf(unit.toUpperCase());
 }
 
 /** Converts a tenant's usage reply to the form of the operator's reply. */

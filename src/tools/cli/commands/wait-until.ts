@@ -2,9 +2,9 @@
 
 import { isPredastoreError } from '../../../base/core/errors.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
-import { CommandError, EXIT, misuse } from '../command.ts';
+import { CommandError, EXIT } from '../command.ts';
 import { printMessage } from '../terminal.ts';
-import { periodSeconds } from '../durations.ts';
+import { periodIn } from '../values/periods.ts';
 
 const POLL_MS = 500;
 /** No node answers for a few seconds while the metadata moves from one server to three. */
@@ -25,9 +25,7 @@ interface WaitOptions {
 
 /** The value of `--timeout`. */
 export function timeoutMsOf(text: string): number {
-  const timeoutMs = periodSeconds(text) * 1_000;
-  if (!(timeoutMs > 0)) throw misuse(`--timeout must be a time such as 90s, 30m or 2h, got "${text}".`);
-  return timeoutMs;
+  return periodIn('--timeout', text) * 1_000;
 }
 
 /** Repeats `attempt` after retryable failures, for at most `limitMs`. It prints `notice` after the first. */

@@ -6,12 +6,12 @@ import { systemCodeOf } from '../../../base/core/errors.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { isReady } from '../../../cluster/health/shard-state.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
-import { EXIT, misuse, report } from '../command.ts';
-import { periodSeconds } from '../durations.ts';
+import { EXIT, report } from '../command.ts';
 import { ClusterWatcher, type ClusterState } from '../commands/cluster-state.ts';
 import { waitUntil } from '../commands/wait-until.ts';
 import type { S3dFlags } from '../s3d-flags.ts';
 import { accessOfSettings } from './node-access.ts';
+import { periodIn } from '../values/periods.ts';
 
 /** A node that has not served for this long may stop. An election, when no node is ready, is shorter. */
 const NOT_SERVING_MS = 30_000;
@@ -21,8 +21,7 @@ export async function waitSafeToStop(
   flags: S3dFlags<'wait-safe-to-stop'>,
 ): Promise<number> {
   const { timeout: limit = '10m' } = flags;
-  const endMs = systemClock.monotonicMs() + periodSeconds(limit) * 1_000;
-  if (Number.isNaN(endMs)) throw misuse(`--timeout takes a time such as 10m, got "${limit}".`);
+  const endMs = systemClock.monotonicMs() + periodIn('--timeout', limit, { min: 0 }) * 1_000;
   const { id } = settings.node;
   const watcher = new ClusterWatcher(accessOfSettings(settings));
   let servedMs = systemClock.monotonicMs();

@@ -4,7 +4,7 @@
 import { isAbsolute, resolve } from 'node:path';
 import { bucketNameProblem } from '../../../base/core/bucket-name.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
-import { BUCKETS_PER_ACCOUNT_MAX, SHARDS_MAX } from '../../../base/core/limits.ts';
+import { BUCKETS_PER_ACCOUNT_MAX } from '../../../base/core/limits.ts';
 import { readSecretFile } from '../../../base/platform/text-file.ts';
 import { dialHost, endpointUrl } from '../../../contracts/config/address.ts';
 import type { Check } from '../../../contracts/config/schema.ts';
@@ -14,8 +14,8 @@ import { CORS_ORIGIN, DOMAIN } from '../../../contracts/config/settings/gateway.
 import type { BlobLayout } from '../../../storage/placement/blob-layout.ts';
 import { misuse, type Flags } from '../command.ts';
 import { firstOf, sourcesOf, type Environment, type Given } from '../s3d-flags.ts';
-import { portOf } from '../setup/run-setup.ts';
 import type { MinioStore } from './minio-store.ts';
+import { erasureCodeIn, portIn } from '../values/numbers.ts';
 
 const ID_NAMES = ['PREDASTORE_ACCESS_KEY_ID', 'MINIO_ROOT_USER', 'MINIO_ACCESS_KEY'];
 const SECRET_NAMES = ['PREDASTORE_SECRET_ACCESS_KEY', 'MINIO_ROOT_PASSWORD', 'MINIO_SECRET_KEY'];
@@ -81,7 +81,7 @@ export function readVariables(
     tls: switchOf(variable('PREDASTORE_TLS')),
     region,
     address: checked(variable('PREDASTORE_ADDRESS'), dialHost)?.text,
-    port: port && portOf(port.from, port.text),
+    port: port && portIn(port.from, port.text),
     domains: listOf(domains, DOMAIN),
     corsOrigins: listOf(origins, CORS_ORIGIN),
     serverUrl: checked(url, endpointUrl)?.text,
@@ -196,12 +196,7 @@ function disksOf(given: Given | undefined): readonly string[] {
 }
 
 function erasureCodeOf(given: Given | undefined): BlobLayout | undefined {
-  if (given === undefined) return undefined;
-  const [k = NaN, m = NaN] = /^([1-9]\d*)\+([1-9]\d*)$/.exec(given.text)?.slice(1).map(Number) ?? [];
-  if (k + m <= SHARDS_MAX) return { k, m };
-  throw misuse(
-    `${given.from} must be K+M with at most ${SHARDS_MAX} shards, such as 2+1, got "${given.text}".`,
-  );
+  return given && erasureCodeIn(given.from, given.text, 1);
 }
 
 function switchOf(given: Given | undefined): boolean | undefined {

@@ -5,11 +5,10 @@ import { mkdtemp } from 'node:fs/promises';
 import { statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { dialHost, PORT } from '../../../contracts/config/address.ts';
+import { dialHost } from '../../../contracts/config/address.ts';
 import { latestFirst } from '../../../metadata/recovery/history-order.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
 import { errorCodeOf, messageOf } from '../../../base/core/errors.ts';
-import { NODE_ID_MAX } from '../../../base/core/ids.ts';
 import { dataDirectoryOf, whileUnused } from '../../../storage/data-directory/data-directory.ts';
 import { loadNodeKeys, zeroizeKeys } from '../../../storage/data-directory/node-keys.ts';
 import { shardMetadataLines } from '../../../cluster/node-recovery/rebuild-text.ts';
@@ -37,6 +36,7 @@ import { inspectView } from '../maintenance/view-report.ts';
 import { checkIndex, childChecks } from './file-checks.ts';
 import { becomeNodeUser, localNodes } from './local-nodes.ts';
 import type { PeerAddress } from '../../../net/transport/transport.ts';
+import { nodeIdIn, portIn } from '../values/numbers.ts';
 
 type Flags = Input<typeof RECOVER>['flags'];
 
@@ -112,13 +112,11 @@ function refuseKey(error: unknown): never {
 
 function optionsOf(flags: Flags): RecoverOptions {
   const { disk = [], backup = [], peer = [], without = [] } = flags;
-  const wrong = without.find((id) => !/^[1-9]\d*$/.test(id) || Number(id) > NODE_ID_MAX);
-  if (wrong !== undefined) throw misuse(`--without takes the id of a node, not "${wrong}".`);
   return {
     disks: disk.map((path) => resolve(path)),
     backups: backup.map((path) => resolve(path)),
     peers: peer.map(addressOf),
-    without: without.map(Number),
+    without: without.map((id) => nodeIdIn('--without', id)),
     rebuilds: flags.rebuild === true,
     replacesView: flags['replace-view'] === true,
     completesUploads: flags['complete-uploads'] === true,
@@ -127,9 +125,11 @@ function optionsOf(flags: Flags): RecoverOptions {
 
 function addressOf(text: string): PeerAddress {
   const [, bracketed, plain, port] = /^(?:\[(.+)\]|([^:]+))(?::(\d+))?$/.exec(text) ?? [];
-  const address = { host: bracketed ?? plain ?? text, port: Number(port ?? NATS_PORT_DEFAULT) };
-  if (dialHost(address.host) === undefined && address.port >= PORT.min && address.port <= PORT.max)
-    return address;
+  const address = {
+    host: bracketed ?? plain ?? text,
+    port: portIn('The port of --peer', port) ?? NATS_PORT_DEFAULT,
+  };
+  if (dialHost(address.host) === undefined) return address;
   throw misuse(`--peer takes an address such as 10.0.0.2 or 10.0.0.2:${NATS_PORT_DEFAULT}, not "${text}".`);
 }
 

@@ -14,9 +14,9 @@ import type { Input } from '../input.ts';
 import { CommandError, EXIT, misuse, notFound, report } from '../command.ts';
 import { ClusterWatcher, type ClusterState, type NodeState } from '../commands/cluster-state.ts';
 import { withCalls, type NodeCalls } from '../commands/node-calls.ts';
-import { nodeIdOf } from '../commands/ring-calls.ts';
 import { timeoutMsOf, waitUntil } from '../commands/wait-until.ts';
 import { printMessage } from '../terminal.ts';
+import { nodeIdIn } from '../values/numbers.ts';
 
 /** A smaller cluster has no metadata quorum without its first node, so it can never spare every node. */
 const MACHINES_WITHOUT_PAUSE_MIN = 3;
@@ -35,7 +35,7 @@ interface NodeProcess {
 
 export function restart(input: Input<typeof RESTART>): Promise<number> {
   const { node: named = [], force = false, timeout = '30m' } = input.flags;
-  const chosen = named.map((text) => nodeIdOf(text, 'predastore restart --node ID'));
+  const chosen = named.map((text) => nodeIdIn('--node', text));
   const timeoutMs = timeoutMsOf(timeout);
   return withCalls(input, async (calls, access) => {
     const watcher = new ClusterWatcher(access);

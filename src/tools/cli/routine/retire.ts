@@ -19,11 +19,12 @@ import { CommandError, EXIT, misuse, notFound, reportEvent } from '../command.ts
 import { refusesUnknownField } from '../commands/admin-errors.ts';
 import type { ClusterAccess } from '../commands/cluster-access.ts';
 import { withCalls, type NodeCalls } from '../commands/node-calls.ts';
-import { askRing, idsIn, nodeIdOf, untilDrained } from '../commands/ring-calls.ts';
+import { askRing, idsIn, untilDrained } from '../commands/ring-calls.ts';
 import { shellWord } from '../commands/shell-lines.ts';
 import { draftFor, issueToken } from '../commands/issue-token.ts';
 import { retryDuringOutage, waitUntil } from '../commands/wait-until.ts';
 import { printMessage } from '../terminal.ts';
+import { nodeIdIn } from '../values/numbers.ts';
 
 const TOKEN_TTL_MS = 3_600_000;
 /** An upload or a change of the metadata members can make the cluster refuse a removal for a moment. */
@@ -43,7 +44,7 @@ interface Departure {
 
 export function retire(input: Input<typeof NODE>): Promise<number> {
   const { subcommand, flags } = input;
-  const id = nodeIdOf(input.args[0] ?? '', `predastore node ${subcommand} ID [CLUSTER]`);
+  const id = nodeIdIn('The node ID', input.args[0] ?? '');
   return withCalls(input, async (calls, access) => {
     const departure = { calls, id, isLost: flags.force === true };
     const ring = await askRing(calls, await calls.storageNodes(), {});

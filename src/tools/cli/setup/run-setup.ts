@@ -2,7 +2,7 @@
 // interrupted run has done so, start it, and describe it.
 
 import { join, resolve } from 'node:path';
-import { dialHost, PORT } from '../../../contracts/config/address.ts';
+import { dialHost } from '../../../contracts/config/address.ts';
 import type { Config } from '../../../contracts/config/config.ts';
 import { dataDirectoryOf, runningNode } from '../../../storage/data-directory/data-directory.ts';
 import {
@@ -175,12 +175,6 @@ export function warn(line: string): void {
 export function refuseBeside(name: string, options: readonly string[], flags: Flags): void {
   const unused = flags[name] === true ? options.find((option) => flags[option] !== undefined) : undefined;
   if (unused !== undefined) throw misuse(`--${unused} has no effect with --${name}. Remove one of them.`);
-}
-
-export function portOf(option: string, text: string | undefined): number | undefined {
-  if (text === undefined) return undefined;
-  if (/^\d+$/.test(text) && Number(text) >= PORT.min && Number(text) <= PORT.max) return Number(text);
-  throw misuse(`${option} must be a number from ${PORT.min} to ${PORT.max}, got "${text}".`);
 }
 
 export function checkedAddress(text: string | undefined): string | undefined {

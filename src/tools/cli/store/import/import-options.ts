@@ -17,6 +17,7 @@ import { ITEM } from './listed-items.ts';
 import { S3Source } from './s3-source.ts';
 import { SETTINGS } from './setting-table.ts';
 import type { Credentials } from '../../../../net/client/request-signer.ts';
+import { wholeNumberIn } from '../../values/numbers.ts';
 
 const AT_ONCE = { min: 16, max: 128 };
 const AT_ONCE_MAX = 256;
@@ -67,9 +68,8 @@ function endpointOf(from: string | undefined): URL {
 
 function atOnceOf(text: string | undefined): typeof AT_ONCE {
   if (text === undefined) return AT_ONCE;
-  const count = Number(text);
-  if (/^\d+$/.test(text) && count >= 1 && count <= AT_ONCE_MAX) return { min: count, max: count };
-  throw misuse(`--parallel must be a number from 1 to ${AT_ONCE_MAX}, got "${text}"`);
+  const count = wholeNumberIn('--parallel', text, { min: 1, max: AT_ONCE_MAX });
+  return { min: count, max: count };
 }
 
 export async function openSource(options: ImportOptions, environment: Environment): Promise<S3Source> {
