@@ -5,8 +5,8 @@
 // Exit codes: 0 after a graceful shutdown, 1 after a runtime failure, 2 for invalid flags, configuration or
 // key files. A restart into another release under systemd ends with 75 (node/restartable-nodes.ts).
 
-import { EXIT, say } from '../tools/cli/command.ts';
-import { textFor } from '../tools/cli/terminal.ts';
+import { EXIT, say, type Subcommand } from '../tools/cli/command.ts';
+import { printMessage, textFor } from '../tools/cli/terminal.ts';
 import { flagsOfFirstProcess } from '../tools/cli/container/running-s3d.ts';
 import type { CommandLine } from '../tools/cli/container/minio-command.ts';
 import { commandHelp } from '../tools/cli/help.ts';
@@ -32,15 +32,24 @@ async function commandLineOf(line: readonly string[]): Promise<CommandLine> {
   return translateMinioCommand(line, process.env);
 }
 
+function helpOf(name: string | undefined, command: Subcommand | undefined): string {
+  const details = 'It also takes the options of s3d, which select the node; see s3d --help.';
+  return command ? commandHelp(`s3d ${name}`, { ...command, details }) : s3dHelp();
+}
+
+/** For a maintenance command. A node writes them to its log. */
+function printWarnings(warnings: readonly string[]): void {
+  for (const warning of warnings) printMessage(`s3d: warning: ${warning}`);
+}
+
 async function main(line: readonly string[]): Promise<number> {
   replaceEarlierFlags();
   const { args, notices, isOfMinio } = await commandLineOf(line);
   const [name, command] = Object.entries(S3D_COMMANDS).find(([word]) => word === args[0]) ?? [];
   const load = Object.entries(S3D_HANDLERS).find(([word]) => word === name)?.[1];
-  const flags = parseS3dFlags(args.slice(command === undefined ? 0 : 1), command?.options);
-  const details = 'It also takes the options of s3d, which select the node; see s3d --help.';
-  if (flags['help'] === true)
-    say(...(command ? commandHelp(`s3d ${name}`, { ...command, details }) : s3dHelp()).split('\n'));
+  const { flags, warnings } = parseS3dFlags(args.slice(command === undefined ? 0 : 1), command);
+  if (load !== undefined) printWarnings(warnings);
+  if (flags['help'] === true) say(...helpOf(name, command).split('\n'));
   else if (flags['version'] === true) say(`s3d ${releaseText(RUNNING_RELEASE)}`);
   else {
     const { selectVolume } = await import('../tools/cli/container/volume-location.ts');
@@ -56,7 +65,7 @@ async function main(line: readonly string[]): Promise<number> {
             await import('../tools/cli/container/prepare-volume.ts')
           ).prepareVolume(volume, flags, process.env);
     const { runNode } = await import('../tools/cli/run-node.ts');
-    await runNode(() => prepared ?? resolveSettings(flags, process.env), notices);
+    await runNode(() => prepared ?? resolveSettings(flags, process.env), [...notices, ...warnings]);
   }
   return EXIT.ok;
 }

@@ -6,6 +6,7 @@
 import { messageOf } from '../../src/base/core/errors.ts';
 import { COMMANDS } from '../../src/tools/cli/command-table.ts';
 import { findCommand } from '../../src/tools/cli/command-tree.ts';
+import { checkOptions } from '../../src/tools/cli/option-rules.ts';
 import { parseCommand } from '../../src/tools/cli/parse-command.ts';
 
 /**
@@ -51,7 +52,10 @@ function wordsOf(text: string): string[] {
 
 function parsingProblem(line: readonly string[], form: Form): string | undefined {
   try {
-    const { typedAs } = parseCommand(COMMANDS, line);
+    const parsed = parseCommand(COMMANDS, line);
+    const { typedAs } = parsed;
+    const [warning] = form === 'line' ? checkOptions('predastore', COMMANDS[parsed.name], parsed) : [];
+    if (warning !== undefined) return warning;
     return typedAs === undefined ? undefined : `"${typedAs}" is an earlier spelling`;
   } catch (error) {
     return form === 'mention' && OMISSION.test(messageOf(error)) ? undefined : messageOf(error);

@@ -17,6 +17,30 @@ export const EXIT = { ok: 0, failed: 1, misused: 2, missing: 3, denied: 4, unava
  */
 export type Options = Readonly<Record<string, string>>;
 
+/** Maps an option to other options, by their long names. A name in capitals is a positional argument. */
+export type Relation = Readonly<Record<string, readonly string[]>>;
+
+/** Says when options cannot take effect. option-rules.ts refuses such a line, or warns about it. */
+export interface OptionRules {
+  /** The option is refused without one of the others. */
+  readonly needs?: Relation;
+  /** The option is refused with any of the others. */
+  readonly excludes?: Relation;
+  /**
+   * These select what the command acts on, so a second value is refused. For other options the last value
+   * applies with a warning, because a wrapper may give a default first.
+   */
+  readonly once?: readonly string[];
+  /** An empty value is refused, except for these. */
+  readonly mayBeEmpty?: readonly string[];
+  /** These get a warning. Released versions ignored them without harm, as they did in the next two cases. */
+  readonly ignores?: readonly string[];
+  /** The option gets a warning without one of the others. */
+  readonly ignoredWithout?: Relation;
+  /** With the option, each of the others gets a warning. */
+  readonly overrides?: Relation;
+}
+
 export interface Subcommand {
   /** The positional arguments, with optional ones in brackets: `FILE [CLUSTER]`. */
   readonly args?: string;
@@ -25,17 +49,21 @@ export interface Subcommand {
   readonly summary: string;
   /** The options of a command apply to all of its subcommands, and those of a subcommand only to itself. */
   readonly options?: Options;
+  readonly rules?: OptionRules;
 }
 
 export interface Command extends Subcommand {
   /** The first one is the default. Their arguments come before those of the command. */
   readonly subcommands?: Readonly<Record<string, Subcommand>>;
-  /** A subcommand also accepts the options of the others, because released versions did. */
+  /**
+   * The parser reads the options of the other subcommands too, as released versions did. A subcommand refuses
+   * those that its rules do not ignore.
+   */
   readonly sharesOptions?: true;
   /** Follows the options in the help. */
   readonly details?: string;
   /** Options that several commands have in common. The help lists them in a section of their own. */
-  readonly shared?: { readonly options: Options };
+  readonly shared?: { readonly options: Options; readonly rules?: OptionRules };
 }
 
 /** Commands by their words. `bucket add` is a subcommand of `bucket` that has its own options and handler. */
@@ -71,19 +99,29 @@ export function optionsOf({ options, subcommands = {}, shared }: Command): Optio
   return Object.fromEntries(all.flatMap((some = {}) => Object.entries(some)));
 }
 
-/** Parses options in any position. `program` names the command in the message of a usage error. */
+/**
+ * Parses options in any position. `program` names the command in the message of a usage error. `repeated` are
+ * the options that take one value and were given different ones; `values` has the last.
+ */
 export function parseOptions(
   program: string,
   args: readonly string[],
   declared: Options,
-): { readonly values: Flags; readonly positionals: string[] } {
+): { readonly values: Flags; readonly positionals: string[]; readonly repeated: string[] } {
   const options = Object.keys(declared).map((syntax) => {
     const { name, short, value } = syntaxOf(syntax);
     const type = value === undefined ? 'boolean' : 'string';
     return [name, { type, multiple: syntax.endsWith('...'), ...(short !== undefined && { short }) }] as const;
   });
   try {
-    return parseArgs({ args: [...args], options: Object.fromEntries(options), allowPositionals: true });
+    const config = { options: Object.fromEntries(options), allowPositionals: true, tokens: true } as const;
+    const { values, positionals, tokens } = parseArgs({ args: [...args], ...config });
+    const repeated = Object.keys(values).filter(
+      (name) =>
+        typeof values[name] === 'string' &&
+        tokens.some((one) => one.kind === 'option' && one.name === name && one.value !== values[name]),
+    );
+    return { values, positionals, repeated };
   } catch (error) {
     const [, flag] = /'(-[^' ]+)/.exec(messageOf(error)) ?? [];
     const known = namesOf(declared).map((name) => `--${name}`);

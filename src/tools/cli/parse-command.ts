@@ -23,6 +23,8 @@ interface ParsedCommand extends Pick<Input<unknown>, 'args' | 'cluster' | 'typed
   readonly name: string;
   readonly subcommand: string;
   readonly flags: Flags;
+  /** The options that take one value, and were given different ones. */
+  readonly repeated: readonly string[];
 }
 
 /** Throws `invalid-config` for a usage error. */
@@ -45,8 +47,8 @@ export function parseCommand(commands: Commands, line: readonly string[]): Parse
   const called = `predastore ${name} ${subcommand}`.trimEnd();
   const stray = given.find((flag) => !allowedFlags(found).includes(flag));
   if (stray !== undefined) throw misuse(`${called} does not take --${stray}. See ${called} --help.`);
-  const flags = parseOptions(called, rest, optionsOf(command)).values;
-  return { name, subcommand, flags, typedAs, ...argumentsOf(called, found) };
+  const { values: flags, repeated } = parseOptions(called, rest, optionsOf(command));
+  return { name, subcommand, flags, repeated, typedAs, ...argumentsOf(called, found) };
 }
 
 /** The options of every command whose words can begin with `noun`. */

@@ -6,8 +6,10 @@ import { withAccountIds } from './account-options.ts';
 import { COMMANDS } from './command-table.ts';
 import { EXIT, say } from './command.ts';
 import type { Context } from './input.ts';
+import { checkOptions } from './option-rules.ts';
 import { helpAbout } from './overview.ts';
 import { parseCommand } from './parse-command.ts';
+import { printMessage } from './terminal.ts';
 
 const HELP_FLAGS = ['--help', '-h'];
 
@@ -21,6 +23,9 @@ export async function runCommand(line: readonly string[], context: Context): Pro
   }
   const parsed = parseCommand(COMMANDS, line);
   const command = present(COMMANDS[parsed.name], 'the parser finds only commands of the table');
+  const called = `predastore ${parsed.name} ${parsed.subcommand}`.trimEnd();
+  for (const warning of checkOptions(called, command, parsed))
+    printMessage(`predastore: warning: ${warning}`);
   const input = { ...context, ...parsed, flags: await withAccountIds(command, parsed, context) };
   // `input` was parsed with the declaration that the handler's parameter type is derived from.
   return (await command.load())(input as never);

@@ -6,9 +6,18 @@
 
 import { nearestWord } from '../../base/core/nearest-word.ts';
 import { JOURNAL_FORMAT_VARIABLE } from '../../base/platform/journal.ts';
-import { namesOf, parseOptions, suggest, misuse, type Flags, type FlagsOf, type Options } from './command.ts';
+import {
+  namesOf,
+  parseOptions,
+  suggest,
+  misuse,
+  type Flags,
+  type FlagsOf,
+  type Subcommand,
+} from './command.ts';
 import { SETUP_VARIABLES } from './container/variable-names.ts';
 import { columns, commandList } from './help.ts';
+import { checkOptions } from './option-rules.ts';
 
 const S3D_OPTIONS = {
   '--config FILE': 'cluster configuration (TOML)',
@@ -56,6 +65,13 @@ const ALIASES: Partial<Record<Flag, Flag>> = {
   'encryption-key-file': 'encryption-key',
 };
 
+/** A node must keep starting with the flags of an earlier release, so these rules only warn. */
+const S3D_RULES = {
+  // s3d-settings.ts checks the values.
+  mayBeEmpty: namesOf(S3D_OPTIONS),
+  overrides: { 'base-path': ['data-dir'], 'encryption-key-file': ['encryption-key'], 'log-level': ['debug'] },
+} as const;
+
 const FALLBACK_VARIABLES: Partial<Record<Flag, readonly string[]>> = {
   config: ['CONFIG', 'SPINIFEX_PREDASTORE_CONFIG_PATH'],
   node: ['NODE', 'SPINIFEX_PREDASTORE_HOST_ID'],
@@ -75,6 +91,11 @@ export const REBUILD_OPTIONS = {
   '--apply': 'restore at the next start, instead of only reporting',
 } as const;
 
+export const REBUILD_RULES = {
+  ignoredWithout: { 'complete-uploads': ['from-copies', 'from-shards'] },
+  overrides: { 'from-copies': ['from-shards'] },
+} as const;
+
 /** Each command works on the data directory of one node, without starting the node. */
 export const S3D_COMMANDS = {
   ready: {
@@ -92,6 +113,7 @@ export const S3D_COMMANDS = {
       '--new-cluster-key FILE': 'make this the cluster key of a stopped node, and keep the old one',
       '--json': 'print JSON',
     },
+    rules: { once: ['new-key', 'new-cluster-key'] },
   },
   'rebuild-index': {
     summary: 'rebuild the shard index of a stopped node from its sidecars',
@@ -100,10 +122,12 @@ export const S3D_COMMANDS = {
       '--disk ID': 'only this disk',
       '--json': 'print JSON',
     },
+    rules: { once: ['disk'] },
   },
   'rebuild-metadata': {
     summary: 'recover lost JetStream metadata from a stopped node; a dry run without --apply',
     options: { ...REBUILD_OPTIONS, '--json': 'print JSON' },
+    rules: REBUILD_RULES,
   },
   'export-records': {
     summary: "export a stopped node's shard records, for rebuild-metadata on another machine",
@@ -112,6 +136,7 @@ export const S3D_COMMANDS = {
   segscan: {
     summary: 'show the live, dead and orphaned bytes of every segment',
     options: { '--disk ID': 'only this disk', '--json': 'print JSON' },
+    rules: { once: ['disk'] },
   },
 } as const;
 
@@ -225,13 +250,22 @@ function ofVariable(flag: Flag, name: string, value: string | undefined): Given 
   return value === '' || isOfNpm || isOfKubernetes ? undefined : given(value, name);
 }
 
-/** `own` are the additional options of a maintenance command. */
-export function parseS3dFlags(args: readonly string[], own: Options = {}): Flags {
+/** `command` is the maintenance command that the flags follow. The warnings name flags without an effect. */
+export function parseS3dFlags(
+  args: readonly string[],
+  command: Subcommand = { summary: '' },
+): { readonly flags: Flags; readonly warnings: readonly string[] } {
   // Go's flag package takes one dash as well as two.
   const doubled = args.map((arg) => (/^-[a-z][a-z-]+(=|$)/.test(arg) ? `-${arg}` : arg));
-  const { values, positionals } = parseOptions('s3d', doubled, { ...S3D_OPTIONS, ...own });
+  const {
+    values: flags,
+    positionals,
+    repeated,
+  } = parseOptions('s3d', doubled, { ...S3D_OPTIONS, ...command.options });
   const [word] = positionals;
-  if (word === undefined) return values;
+  const shared = { options: S3D_OPTIONS, rules: S3D_RULES };
+  if (word === undefined)
+    return { flags, warnings: checkOptions('s3d', { ...command, shared }, { flags, repeated }) };
   const hint = Object.hasOwn(S3D_COMMANDS, word)
     ? ' A command must come first.'
     : suggest(word, Object.keys(S3D_COMMANDS));

@@ -76,6 +76,7 @@ export function resolveSettings(
     reload: () => resolveSettings(flags, environment).settings,
     notices: [
       ...unknownVariables({ ...ofNode, ...environment }),
+      ...unusedFlags(flags),
       ...unusedCertificate(settings),
       ...unusedPreset(settings),
       ...(shared.notice === undefined ? [] : [shared.notice]),
@@ -97,6 +98,19 @@ function configFile(named: string | undefined): string {
   throw misuse(
     '--config is missing, and `predastore init` or `join` has set up no node here. See s3d --help.',
   );
+}
+
+function unusedFlags({
+  host,
+  'gate-bind-addr': address,
+  'metadata-path': metadataPath,
+}: Flags): readonly string[] {
+  const isOverridden =
+    address !== undefined && typeof host === 'string' && host !== address && !NUMBER.test(host);
+  return [
+    ...(isOverridden ? ['--host has no effect with --gate-bind-addr'] : []),
+    ...(metadataPath === '' ? ['--metadata-path has no effect: its value is empty'] : []),
+  ];
 }
 
 function unusedPreset({ viperblock, node }: NodeSettings): readonly string[] {
@@ -146,7 +160,8 @@ function settingsOf(
   const keyFile = textOf('encryption-key-file') ?? locations.encryptionKeyFile;
   const previousEncryptionKeyFile = textOf('previous-encryption-key-file');
   const clusterKeyFile = textOf('cluster-key-file');
-  const metadataPath = textOf('metadata-path') ?? locations.metadataDirectory;
+  // An empty path would stand for the working directory.
+  const metadataPath = [textOf('metadata-path'), locations.metadataDirectory].find(Boolean);
   // Spinifex keeps a pid file in its base path, so a data directory in its configuration takes precedence.
   const basePath =
     textOf('base-path') ?? locations.dataDirectory ?? environment['SPINIFEX_PREDASTORE_BASE_PATH'];

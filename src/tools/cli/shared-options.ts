@@ -31,10 +31,14 @@ export const STORE = {
     '--inbox-prefix PREFIX': 'prefix of reply subjects (NATS_INBOX_PREFIX)',
     '--account ACCOUNT': 'account to act as: 12 digits, or on a node its name (PREDASTORE_ACCOUNT)',
     '--sign': 'sign requests, for trust = "signed" (PREDASTORE_SIGN=1)',
-    // It has no effect, and is accepted for existing scripts.
     '--quic': '',
     '--json': 'print results as JSON lines',
     '-q, --quiet': 'suppress messages and progress bars',
+  },
+  rules: {
+    // An empty value overrides the variable.
+    mayBeEmpty: ['nkey', 'creds', 'ca', 'inbox-prefix'],
+    ignores: ['quic'],
   },
 } as const;
 
@@ -46,7 +50,16 @@ export const ACCESS = {
     '--nats URL[,URL]': 'NATS servers, instead of the configured ones (PREDASTORE_NATS)',
     '--ca FILE': 'additional CA certificates to trust (PREDASTORE_CA)',
   },
+  rules: { mayBeEmpty: ['ca'] },
 } as const;
 
 /** A command that connects to a running cluster as an operator. */
 export const OPERATOR = { args: '[CLUSTER]', shared: ACCESS } as const;
+
+/** The options of `ACCESS` that only a connection uses. */
+export const CONNECTION = ['nkey', 'nats', 'ca'] as const;
+
+/** With --own, the variables of the access key say how to connect. */
+export const OWN_KEY_OVERRIDES = {
+  own: ['config-dir', 'encryption-key-file', 'cluster-key-file', ...CONNECTION],
+} as const;

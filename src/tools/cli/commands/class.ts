@@ -66,7 +66,6 @@ function definitionOf({ kind: given, code, copies, overflow }: Flags): Request {
   const kind = DISK_KINDS.find((known) => known === given);
   if (kind === undefined)
     throw misuse(`Name the kind of disk with --kind ${DISK_KINDS.join(' or --kind ')}.`);
-  if (code !== undefined && copies !== undefined) throw misuse('Give either --code or --copies.');
   return {
     kind,
     ...(code !== undefined && codeOf('--code', code)),

@@ -19,7 +19,7 @@ import { CLUSTER_PORT_OFFSET } from '../../../contracts/config/settings/topology
 import type { INIT } from '../declarations/enrollment.ts';
 import type { Input } from '../input.ts';
 import { EXIT, misuse } from '../command.ts';
-import { checkedAddress, refuseBeside, runSetup, warn, type Description } from '../setup/run-setup.ts';
+import { checkedAddress, runSetup, warn, type Description } from '../setup/run-setup.ts';
 import { portIn } from '../values/numbers.ts';
 
 export async function init(input: Input<typeof INIT>): Promise<number> {
@@ -27,7 +27,6 @@ export async function init(input: Input<typeof INIT>): Promise<number> {
   const { region = DEFAULT_NODE.region } = flags;
   if (!/^[a-z0-9-]{1,64}$/.test(region))
     throw misuse(`--region must be lower-case letters, digits and hyphens, got "${region}".`);
-  refuseBeside('no-s3', ['port'], flags);
   const ports = portsOf(flags);
   const addresses = addressesOf(checkedAddress(flags.address));
   const { host } = addresses;

@@ -10,7 +10,7 @@ import { readTextFile } from '../../../base/platform/text-file.ts';
 import type { JOIN } from '../declarations/enrollment.ts';
 import type { Input } from '../input.ts';
 import { EXIT, misuse } from '../command.ts';
-import { checkedAddress, refuseBeside, runSetup, warn } from '../setup/run-setup.ts';
+import { checkedAddress, runSetup, warn } from '../setup/run-setup.ts';
 import { clusterOfNode } from './default-node.ts';
 import { decimalIn, portIn } from '../values/numbers.ts';
 
@@ -50,8 +50,6 @@ function adviceOf(directory: string): readonly string[] {
 function onlyRoleOf(flags: Input<typeof JOIN>['flags']): 'storage' | 'gateway' | undefined {
   if (flags['no-s3'] === true && flags['no-storage'] === true)
     throw misuse('a node with --no-s3 and --no-storage would do nothing. Keep one of them.');
-  refuseBeside('no-s3', ['port'], flags);
-  refuseBeside('no-storage', ['shard-port', 'domain', 'weight'], flags);
   if (flags['no-s3'] === true) return 'storage';
   return flags['no-storage'] === true ? 'gateway' : undefined;
 }

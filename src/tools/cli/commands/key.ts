@@ -30,11 +30,10 @@ const ADMIN_WARNING = [
 
 export function key(input: Input<typeof KEY>): Promise<number> {
   const { flags, subcommand, args } = input;
-  if (flags['keep-created'] === true && subcommand !== 'remove')
-    throw misuse('--keep-created applies only to key remove');
   return withCalls(input, async (calls, access) => {
     const account = flags.account ?? access.config?.credentials[0]?.accountId;
     const asked = { flags, id: args[0] ?? '', account, access, label: await accountLabels(calls) };
+    if (subcommand !== 'list' && subcommand !== 'add') await checkAccount(calls, input);
     await { list, add: create, show, limit, remove: revoke }[subcommand](calls, asked);
     return 0;
   });
@@ -46,6 +45,19 @@ interface Asked {
   readonly account: string | undefined;
   readonly access: ClusterAccess;
   readonly label: AccountLabel;
+}
+
+/** The id alone selects a key, so the nodes would also change one of another account than --account. */
+async function checkAccount(
+  calls: NodeCalls,
+  { flags, subcommand, args: [id = ''] }: Input<typeof KEY>,
+): Promise<void> {
+  if (flags.account === undefined) return;
+  const [found] = (await calls.askAny('AdminListKeys', { access_key_id: id })).keys;
+  if (found === undefined || found.account === flags.account) return;
+  const problem = `the key ${id} belongs to account ${found.account}, not to ${flags.account}`;
+  if (subcommand !== 'show') throw misuse(`${problem}. Correct --account, or omit it.`);
+  printMessage(`predastore: warning: ${problem}`);
 }
 
 async function create(calls: NodeCalls, { flags, account, access, label }: Asked): Promise<void> {
@@ -165,8 +177,6 @@ async function revoke(calls: NodeCalls, { flags, id, label }: Asked): Promise<vo
 function limitsIn(flags: Flags): Limits {
   const { policy: file, expires } = flags;
   const scope = scopeIn(flags);
-  if (file !== undefined && Object.keys(scope).length > 0)
-    throw misuse('--policy cannot be combined with --bucket, --read-only, --read-write or --replication');
   return {
     ...scope,
     ...(file !== undefined && { policy: policyIn(file) }),
@@ -186,9 +196,8 @@ function scopeIn(flags: Flags): Partial<KeyScope> {
 
 /** True for the first of two opposite flags, false for the second, undefined for neither. */
 function eitherOf(flags: Flags, on: keyof Flags, off: keyof Flags): boolean | undefined {
-  if (flags[off] !== true) return flags[on] === true ? true : undefined;
-  if (flags[on] === true) throw misuse(`give either --${on} or --${off}`);
-  return false;
+  if (flags[on] === true) return true;
+  return flags[off] === true ? false : undefined;
 }
 
 function policyIn(file: string): string {

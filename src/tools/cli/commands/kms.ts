@@ -7,7 +7,8 @@ import { definedFields } from '../../../s3/service/handler.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import type { KMS } from '../declarations/kms.ts';
 import type { Input } from '../input.ts';
-import { report, say } from '../command.ts';
+import { misuse, report, say } from '../command.ts';
+import { printMessage } from '../terminal.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
 import { wholeNumberIn } from '../values/numbers.ts';
@@ -44,6 +45,7 @@ export function kms(input: Input<typeof KMS>): Promise<number> {
   return withCalls(input, async (calls, access) => {
     const defaultAccount = subcommand === 'list' ? undefined : access.config?.credentials[0]?.accountId;
     const asked = requestOf(input, flags.account ?? defaultAccount);
+    await checkAccount(calls, asked, flags.account);
     const use = COUNTING.has(subcommand) ? await useOf(calls, args[0], asked.account) : undefined;
     if (use !== undefined && flags.json !== true) say(...useLines(use));
     const pages = await allPages((cursor) => calls.askAny('AdminKms', { ...asked, ...cursor }));
@@ -60,6 +62,20 @@ export function kms(input: Input<typeof KMS>): Promise<number> {
     if (subcommand === 'remove' && flags.json !== true) say(...DELETION.split('\n'));
     return 0;
   });
+}
+
+/** An id or an ARN alone selects a key, so the nodes would also change one outside --account. */
+async function checkAccount(
+  calls: NodeCalls,
+  { key, action }: Request,
+  account: string | undefined,
+): Promise<void> {
+  if (key === undefined || account === undefined) return;
+  const [found] = (await calls.askAny('AdminKms', { key, account })).keys;
+  if (found === undefined || found.account === account) return;
+  const problem = `the key ${key} belongs to account ${found.account}, not to ${account}`;
+  if (action !== undefined) throw misuse(`${problem}. Correct --account, or omit it.`);
+  printMessage(`predastore: warning: ${problem}`);
 }
 
 function requestOf({ flags, subcommand, args }: Input<typeof KMS>, account: string | undefined): Request {

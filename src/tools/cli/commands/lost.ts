@@ -23,7 +23,6 @@ interface Page {
 
 export function lost(input: Input<typeof LOST>): Promise<number> {
   const { flags, subcommand } = input;
-  if (flags.key !== undefined && flags.bucket === undefined) throw misuse('--key needs --bucket.');
   if (subcommand === 'discard' && (flags.all === true) === (flags.bucket !== undefined))
     throw misuse('Choose what to discard with either --all or --bucket NAME [--key KEY].');
   return withCalls(input, (calls) => (subcommand === 'discard' ? discard(calls, flags) : list(calls, flags)));

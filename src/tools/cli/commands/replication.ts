@@ -20,8 +20,6 @@ type Flags = Input<typeof REPLICATION>['flags'];
 
 export function replication(input: Input<typeof REPLICATION>): Promise<number> {
   const { flags, subcommand: action } = input;
-  if (action === 'status' && flags.site !== undefined && flags['caught-up'] !== true)
-    throw usageError('replication status takes --site only with --caught-up');
   return withCalls(input, async (calls) => {
     if (action === 'list') return list(calls, flags);
     if (action === 'retry') return retry(calls, flags);
@@ -130,7 +128,6 @@ async function retry(calls: NodeCalls, flags: Flags): Promise<number> {
 /** Resolves with the exit code. */
 async function verify(calls: NodeCalls, flags: Flags): Promise<number> {
   const { site, bucket, lost, 'dry-run': isDryRun = false, 'no-preview': skipsPreview = false } = flags;
-  checkRefillOptions(flags);
   if (site !== undefined && lost !== undefined) return refillLost(calls, site, lost);
   if (site !== undefined && !skipsPreview) {
     const { leader } = await findStatus(calls);
@@ -139,15 +136,6 @@ async function verify(calls: NodeCalls, flags: Flags): Promise<number> {
   const scope = site === undefined ? {} : { refill: { site, ...(bucket !== undefined && { bucket }) } };
   if (!isDryRun) await calls.askAny('AdminReplication', { action: 'verify', ...scope });
   return 0;
-}
-
-function checkRefillOptions(flags: Flags): void {
-  const { refill = false, site, bucket, lost, yes, 'dry-run': isDryRun, 'no-preview': skipsPreview } = flags;
-  const given = (...options: readonly unknown[]): number => options.filter((one) => one !== undefined).length;
-  if (refill ? site === undefined : given(site, bucket, lost, yes, isDryRun, skipsPreview) > 0)
-    throw usageError('--refill needs --site, and the other options of verify need --refill');
-  if (given(lost, isDryRun, skipsPreview) > 1 || given(lost, bucket) > 1)
-    throw usageError('choose one of --lost, --dry-run and --no-preview; --lost takes no --bucket');
 }
 
 function selectionOf({ bucket, site }: Flags): RequestOf<'AdminReplicationRetry'> {

@@ -163,11 +163,8 @@ function settingsIn(flags: Flags): Settings {
 
 function permissionsIn(flags: Flags): Settings {
   const { policy: file, bucket: buckets, 'read-only': readOnly, 'read-write': readWrite } = flags;
-  if (readOnly === true && readWrite === true) throw misuse('give either --read-only or --read-write');
   const scope = definedFields<Settings>({ buckets, read_only: readWrite === true ? false : readOnly });
   if (file === undefined) return scope;
-  if (Object.keys(scope).length > 0)
-    throw misuse('--policy cannot be combined with --bucket, --read-only or --read-write');
   const { text, warnings } = readPolicyFile(file);
   for (const warning of warnings) warn(warning);
   return { policy: text };
@@ -186,7 +183,6 @@ function trustIn(flags: Flags): Settings {
   });
   const hasFlags = Object.keys(trust).length > 0;
   if (file === undefined) return hasFlags ? { trust } : {};
-  if (hasFlags) throw misuse('--trust-policy cannot be combined with the other flags about trust');
   return { trust_policy: readTrustPolicyFile(file) };
 }
 

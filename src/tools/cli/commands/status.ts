@@ -4,7 +4,7 @@
 import { UNPROTECTED } from '../../../cluster/health/verdict.ts';
 import type { STATUS } from '../declarations/monitoring.ts';
 import type { Input } from '../input.ts';
-import { EXIT, misuse, report } from '../command.ts';
+import { EXIT, report } from '../command.ts';
 import { clusterAccess, type ClusterAccess } from './cluster-access.ts';
 import { ClusterWatcher, type ClusterState } from './cluster-state.ts';
 import { placeOf, statusLines, type StatusFacts } from './status-text.ts';
@@ -14,8 +14,7 @@ export async function status(input: Input<typeof STATUS>): Promise<number> {
   const { flags } = input;
   const { wait = false, 'allow-unprotected': allowsUnprotected = false } = flags;
   const mustCatchUp = wait || flags['caught-up'] === true;
-  if (allowsUnprotected && !mustCatchUp) throw misuse('--allow-unprotected needs --wait or --caught-up.');
-  const timeoutMs = waitLimitMsOf(flags);
+  const timeoutMs = flags.timeout === undefined ? Infinity : timeoutMsOf(flags.timeout);
   const access = clusterAccess(input);
   const watcher = new ClusterWatcher(access);
   const show = async (cluster: ClusterState): Promise<void> => {
@@ -31,12 +30,6 @@ export async function status(input: Input<typeof STATUS>): Promise<number> {
   } finally {
     await watcher.close();
   }
-}
-
-function waitLimitMsOf({ wait, timeout }: Input<typeof STATUS>['flags']): number {
-  if (timeout === undefined) return Infinity;
-  if (wait !== true) throw misuse('--timeout needs --wait.');
-  return timeoutMsOf(timeout);
 }
 
 /** Shows the state that ended the wait, or the last one before the timeout. */

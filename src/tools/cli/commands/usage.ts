@@ -11,6 +11,7 @@ import type { BUCKET_QUOTA } from '../declarations/bucket.ts';
 import type { DU } from '../declarations/monitoring.ts';
 import type { Input } from '../input.ts';
 import { misuse, notFound, report } from '../command.ts';
+import { printMessage } from '../terminal.ts';
 import { tableLines } from '../table.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { classCapacityLines } from './class-capacity-text.ts';
@@ -58,6 +59,10 @@ export async function du(input: Input<typeof DU>): Promise<number> {
   };
   if (flags.own === true || (cluster === undefined && !hasClusterLogin(input))) {
     if (flags.classes === true) throw misuse('--classes needs the cluster key, and does not go with --own.');
+    if (flags.account !== undefined)
+      printMessage(
+        'predastore: warning: --account has no effect: an access key shows the usage of its own account',
+      );
     return show((await ownUsage(flags.bucket, process.env)).map(rowOf));
   }
   return withCalls(input, async (calls) => {

@@ -40,9 +40,8 @@ export function user(input: Input<typeof USER>): Promise<number> {
 function add(input: Input<typeof USER>, named: Filter & { readonly name: string }): Promise<number> {
   const { flags } = input;
   const { bucket: buckets = [], update = false, 'new-key': newKey = false } = flags;
-  if (buckets.length === 0 || buckets.length > USER_BUCKETS_MAX || buckets.includes(''))
+  if (buckets.length === 0 || buckets.length > USER_BUCKETS_MAX)
     throw misuse(`user add needs --bucket NAME, at most ${USER_BUCKETS_MAX} times`);
-  if (flags.json === true && flags.format !== undefined) throw misuse('give either --json or --format');
   const writes = accessIn(flags);
   const format = formatOf(flags.format ?? 'shell');
   return withCalls(input, async (calls, access) => {
@@ -84,7 +83,6 @@ function add(input: Input<typeof USER>, named: Filter & { readonly name: string 
 /** Empty without either flag, so that an update keeps what the user has. */
 function accessIn({ 'read-only': readOnly, 'read-write': readWrite }: Flags): { read_only?: boolean } {
   if (readOnly !== true) return readWrite === true ? { read_only: false } : {};
-  if (readWrite === true) throw misuse('give either --read-only or --read-write');
   return { read_only: true };
 }
 

@@ -8,6 +8,7 @@ import { ifExists } from '../../../base/platform/if-exists.ts';
 import { NODE_FILES, SYSTEM_DIRECTORIES } from '../../../cluster/enrollment/installed-node.ts';
 import { ConfigDocument } from '../../../contracts/config/config-document.ts';
 import { misuse, parseOptions } from '../command.ts';
+import { lastValueWarning } from '../option-rules.ts';
 import { firstOf, isOn, sourcesOf, type Given } from '../s3d-flags.ts';
 import { serverArgumentsOf } from './running-s3d.ts';
 import { isMounted } from './volume-checks.ts';
@@ -42,7 +43,7 @@ export async function translateMinioCommand(
   const unknown = rest.find((arg) => arg.startsWith('-') && !isKnownOption(arg));
   if (unknown !== undefined)
     throw misuse(`MinIO's option ${unknown.replace(/=.*/, '')} has no equivalent. ${REMOVE_COMMAND}.`);
-  const { values, positionals } = parseOptions('s3d', rest, OPTIONS);
+  const { values, positionals, repeated } = parseOptions('s3d', rest, OPTIONS);
   const { address, ...unused } = values;
   const directory = directoryOf(positionals);
   const volume = await volumeFor(directory, resolve(setting('base-path')?.text ?? SYSTEM_DIRECTORIES.data));
@@ -55,6 +56,7 @@ export async function translateMinioCommand(
       ? `--console-address has no effect: the console is at /-/console on port ${port}`
       : `--${name} has no effect`,
   );
+  notices.push(...repeated.map(lastValueWarning));
   if (volume !== directory)
     notices.push(`${directory} is not writable and has no volume, so the node uses ${volume} instead`);
   return { args: [], notices, isOfMinio: true };

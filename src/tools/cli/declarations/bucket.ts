@@ -1,6 +1,6 @@
 // Declares `predastore bucket` and its subcommands.
 
-import { JSON_OPTION, OPERATOR, STORE, TARGET_OPTIONS } from '../shared-options.ts';
+import { JSON_OPTION, OPERATOR, OWN_KEY_OVERRIDES, STORE, TARGET_OPTIONS } from '../shared-options.ts';
 
 export const BUCKET = {
   summary: 'list, add, remove or configure buckets',
@@ -30,6 +30,7 @@ export const BUCKET_QUOTA = {
     '--objects N': 'maximum number of objects, including versions',
     ...JSON_OPTION,
   },
+  rules: { once: ['bucket', 'account'] },
   details:
     'An omitted value is unlimited; omit both to remove the quota. A write over it gets 403 QuotaExceeded.',
 } as const;
@@ -44,6 +45,7 @@ export const BUCKET_RATE_LIMIT = {
     '--lift': 'remove the limit',
     ...JSON_OPTION,
   },
+  rules: { once: ['bucket', 'account'] },
   details: `A limit applies to the whole cluster and replaces the previous one. An omitted rate is unlimited.
 A bucket's owner, all other accounts together, and anonymous callers each get the whole limit of the bucket.
 A copy, or the end of an upload, may exceed the limit if its client would otherwise time out.
@@ -65,6 +67,7 @@ export const BUCKET_FAST_READS = {
     '--convert': 'then rewrite the stored objects to match --full-copy; Ctrl-C stops, a new run continues',
     ...JSON_OPTION,
   },
+  rules: { once: ['bucket'] },
   details: `In a pattern, * is any run of characters and ? is one: '*/chunks/*'. The given options replace all
 earlier ones. With only --bucket or --cluster, the command shows them. Every node must run a release that
 has them. Replacing or deleting a key with leases waits for all nodes, or 1.1 leases if one is silent.
@@ -89,6 +92,7 @@ export const BUCKET_FORK = {
     '--own': 'use your S3 access key; the default without a cluster key',
     ...JSON_OPTION,
   },
+  rules: { overrides: OWN_KEY_OVERRIDES },
   details: `SOURCE may have been deleted, and NEW_BUCKET may then have its name. The fork belongs to the account of
 SOURCE. It is private, and inherits only the default encryption. It refuses requests until it is complete.
 If the command is interrupted, run it again, or delete the fork with \`predastore bucket remove\`.`,

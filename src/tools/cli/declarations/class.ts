@@ -22,6 +22,7 @@ export const CLASS = {
         '--overflow NAME': 'the class that takes new data while this one is full; default: refuse writes',
         ...FORCE,
       },
+      rules: { excludes: { code: ['copies'] } },
     },
     apply: { args: 'NAME', summary: 'move the stored data, and start lifecycle transitions', options: WAIT },
     remove: {

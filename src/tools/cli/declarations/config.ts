@@ -1,6 +1,6 @@
 // Declares `predastore config`.
 
-import { JSON_OPTION, OPERATOR } from '../shared-options.ts';
+import { CONNECTION, JSON_OPTION, OPERATOR } from '../shared-options.ts';
 
 export const CONFIG = {
   ...OPERATOR,
@@ -16,6 +16,7 @@ export const CONFIG = {
     check: {
       summary: "validate this machine's file, and report differences between nodes and pending restarts",
       options: { '--local': 'only validate the file; needs no running node' },
+      rules: { overrides: { local: CONNECTION } },
     },
   },
   options: JSON_OPTION,

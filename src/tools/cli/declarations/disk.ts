@@ -31,5 +31,6 @@ export const DISK = {
     },
   },
   options: { '--node ID': 'the node; default: the one on this machine', ...JSON_OPTION },
+  rules: { once: ['node'] },
   details: 'DISK is the id or the path of a disk. Paths are absolute, and on the machine of the node.',
 } as const;

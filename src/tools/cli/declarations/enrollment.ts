@@ -26,6 +26,7 @@ export const INIT = {
     '--region NAME': 'S3 region; default us-east-1',
     ...SETUP_OPTIONS,
   },
+  rules: { excludes: { 'no-s3': ['port'] } },
   details: SETUP_DETAILS,
 } as const;
 
@@ -61,6 +62,7 @@ export const JOIN = {
     '--no-storage': 'serve S3, but store neither shards nor metadata',
     ...SETUP_OPTIONS,
   },
+  rules: { excludes: { 'no-s3': ['port'], 'no-storage': ['shard-port', 'domain', 'weight'] } },
   details: `\`predastore token add\` on a node prints this command with its TOKEN. With - for TOKEN, it reads the token
 from standard input.
 ${SETUP_DETAILS}`,

@@ -28,6 +28,11 @@ versions are still copied, and an outdated policy or lifecycle rule still fails`
     '--parallel N': 'objects to copy concurrently; default 16, and up to 128 small ones',
     '--state DIR': 'directory for the journal of copied objects',
   },
+  rules: {
+    needs: { 'root-user': ['iam'], 'dry-run': ['iam'] },
+    once: ['from', 'iam', 'accounts'],
+    mayBeEmpty: ['accounts'],
+  },
   details: `It copies bucket settings, versions, delete markers, locks, tags, metadata, times and ETags, and then
 compares both sides. If nothing writes to the source, exit code 0 means that both are equal, apart from
 what the summary lists. It exits with 1 and a list if it left anything behind, such as SSE-C objects or

@@ -12,11 +12,36 @@ const LIMITS = {
   '--expires WHEN': '30d, 12h, 2027-01-31, or "never"',
 } as const;
 
+/** Released versions took these with `list` and `show`, which change nothing. */
+const IGNORED_BY_READS = {
+  ignores: [
+    'name',
+    'bucket',
+    'read-only',
+    'read-write',
+    'replication',
+    'no-replication',
+    'policy',
+    'expires',
+    'id',
+    'secret-file',
+  ],
+} as const;
+
+const LIMIT_RULES = {
+  excludes: {
+    'read-only': ['read-write'],
+    replication: ['no-replication'],
+    policy: ['bucket', 'read-only', 'read-write', 'replication', 'no-replication'],
+  },
+  once: ['policy', 'id'],
+} as const;
+
 export const KEY = {
   ...OPERATOR,
   summary: 'list, add, restrict or remove S3 access keys',
   subcommands: {
-    list: { summary: 'list the keys of all accounts, or of --account' },
+    list: { summary: 'list the keys of all accounts, or of --account', rules: IGNORED_BY_READS },
     add: {
       summary: 'print shell exports for a new key; the secret is shown only once',
       options: {
@@ -25,17 +50,20 @@ export const KEY = {
         '--id ID': 'import an existing key, with --secret-file',
         '--secret-file FILE': 'the secret of that key',
       },
+      rules: { ...LIMIT_RULES, mayBeEmpty: ['name'] },
     },
-    show: { args: 'ID', summary: 'show a key and its policy' },
+    show: { args: 'ID', summary: 'show a key and its policy', rules: IGNORED_BY_READS },
     limit: {
       args: 'ID',
       summary: 'change the buckets, access, policy or expiry of a key, and keep the rest',
       options: LIMITS,
+      rules: { ...LIMIT_RULES, ignores: ['name'] },
     },
     remove: {
       args: 'ID',
       summary: 'revoke a key and the keys that it created',
       options: { '--keep-created': 'the keys that it created keep working' },
+      rules: { ignores: ['name'] },
     },
   },
   sharesOptions: true,

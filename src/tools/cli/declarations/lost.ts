@@ -22,6 +22,7 @@ export const LOST = {
     '--key KEY': 'with --bucket: only this key',
     ...JSON_OPTION,
   },
+  rules: { needs: { key: ['bucket'] }, once: ['bucket', 'key'] },
   details: `An object is "unavailable" while a node or a disk that may hold its shards does not answer. It is never discarded.
 discard exits with 1 if it kept a lost object.`,
 } as const;

@@ -1,6 +1,12 @@
 // Declares `predastore status`, `top` and `du`.
 
-import { JSON_LINES_OPTION, JSON_OPTION, OPERATOR, TARGET_OPTIONS } from '../shared-options.ts';
+import {
+  JSON_LINES_OPTION,
+  JSON_OPTION,
+  OPERATOR,
+  OWN_KEY_OVERRIDES,
+  TARGET_OPTIONS,
+} from '../shared-options.ts';
 
 export const STATUS = {
   ...OPERATOR,
@@ -14,6 +20,7 @@ export const STATUS = {
       'with --wait or --caught-up, accept objects without parity, for restarts that keep every disk',
     ...JSON_OPTION,
   },
+  rules: { needs: { timeout: ['wait'], 'allow-unprotected': ['wait', 'caught-up'] } },
   details: `Exits with 1 while a node is not ready. With --caught-up it also exits with 1 while a shard or a
 metadata replica is missing, a node has not checked its shards yet, or objects of an earlier [rs] setting
 have no parity, because losing a disk would destroy them. --wait prints what it waits for to standard error.`,
@@ -35,6 +42,7 @@ export const DU = {
     '--classes': 'also add up the objects by storage class, which lists all of them',
     ...JSON_OPTION,
   },
+  rules: { once: ['bucket'], overrides: { own: [...OWN_KEY_OVERRIDES.own, 'CLUSTER'] } },
   details: `--own needs only an S3 access key with s3:ListBucket. Set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID,
 AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_CA_BUNDLE; or NATS_URL and the variables of the object commands.`,
 } as const;

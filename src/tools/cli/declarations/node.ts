@@ -21,11 +21,17 @@ export const NODE = {
     list: { summary: 'list the nodes' },
     add: { args: 'ID', summary: 'start placing shards on a node, or cancel its drain', options: PLACEMENT },
     set: { args: 'ID', summary: 'change the weight or failure domain of a node', options: PLACEMENT },
-    retire: { args: 'ID', summary: 'drain a node, move its metadata role, and remove it', options: LOST },
+    retire: {
+      args: 'ID',
+      summary: 'drain a node, move its metadata role, and remove it',
+      options: LOST,
+      rules: { ignores: ['count'] },
+    },
     replace: {
       args: 'ID',
       summary: 'print the join command for a new machine, wait for it, and retire the node',
       options: LOST,
+      rules: { ignores: ['count'] },
     },
     drain: {
       args: 'ID',
@@ -42,10 +48,12 @@ export const NODE = {
       args: 'ID=ADDRESS,...',
       summary: 'tell the node on this machine the new addresses of the nodes',
       options: LOCAL,
+      rules: { once: ['node'], ignores: ['count'] },
     },
     'start-alone': {
       summary: 'let the node on this machine serve without its peers, for one start',
       options: LOCAL,
+      rules: { once: ['node'], ignores: ['count'] },
     },
   },
   options: { ...JSON_OPTION, '--count': 'count the shards of each node even in a large cluster' },

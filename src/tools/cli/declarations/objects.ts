@@ -4,11 +4,13 @@ import { STORE } from '../shared-options.ts';
 
 const RECURSIVE = { '-r, --recursive': 'apply to a whole directory or prefix' } as const;
 const VERSION = { '--version-id ID': 'a specific version of the object' } as const;
+const ONE_VERSION = { excludes: { 'version-id': ['recursive'] }, once: ['version-id'] } as const;
 
 export const LS = {
   args: '[BUCKET[/PREFIX]]',
   summary: 'list buckets or objects',
   options: { ...RECURSIVE, '-l, --long': 'show sizes and times', '--versions': 'list all versions' },
+  rules: { ignoredWithout: { recursive: ['BUCKET'], versions: ['BUCKET'] } },
   shared: STORE,
 } as const;
 
@@ -31,6 +33,7 @@ export const GET = {
   args: 'BUCKET/KEY [FILE]',
   summary: 'download an object (- is standard output) or a prefix',
   options: { ...RECURSIVE, ...VERSION },
+  rules: ONE_VERSION,
   details: `With -r, the command names each object that it cannot read or give a file of its own, such as a//b beside
 a/b. It fetches the others, and then fails. It skips the empty markers of folders, and deletes no file.`,
   shared: STORE,
@@ -40,6 +43,7 @@ export const CP = {
   args: 'BUCKET/KEY BUCKET[/KEY]',
   summary: 'copy an object, a version or a prefix on the server',
   options: { ...RECURSIVE, ...VERSION },
+  rules: ONE_VERSION,
   shared: STORE,
 } as const;
 
@@ -52,6 +56,11 @@ export const RM = {
     '--versions': 'with -r, delete all versions permanently',
     '--bypass-governance': 'also delete versions under governance retention',
   },
+  rules: {
+    ...ONE_VERSION,
+    needs: { versions: ['recursive'] },
+    ignoredWithout: { 'bypass-governance': ['versions', 'version-id'] },
+  },
   shared: STORE,
 } as const;
 
@@ -59,5 +68,6 @@ export const STAT = {
   args: 'BUCKET[/KEY]',
   summary: 'show the metadata of a bucket or an object',
   options: VERSION,
+  rules: { once: ['version-id'] },
   shared: STORE,
 } as const;

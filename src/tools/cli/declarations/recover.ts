@@ -1,6 +1,6 @@
 // Declares `predastore recover` and `rebuild-metadata`.
 
-import { REBUILD_OPTIONS } from '../s3d-flags.ts';
+import { REBUILD_OPTIONS, REBUILD_RULES } from '../s3d-flags.ts';
 import { ACCESS, JSON_OPTION } from '../shared-options.ts';
 
 export const RECOVER = {
@@ -27,6 +27,7 @@ export const RECOVER = {
     '--check-view DIR': '',
     '--check-index DIR': '',
   },
+  rules: { once: ['node'] },
   details: `Without a subcommand, it recovers a node from its disks, peers and backups; without --apply it
 only prints the plan. Stop the node, or every node if the cluster does not serve. Run this on each, repeat it
 with --apply, and start them. It deletes nothing. If it is interrupted, repeat it. CLUSTER is the configuration
@@ -44,6 +45,7 @@ export const REBUILD_METADATA = {
     '--previous-encryption-key-file FILE': 'the old key, during key rotation',
     ...JSON_OPTION,
   },
+  rules: REBUILD_RULES,
   details: `By default, the metadata is restored from the most recent intact view of a node. For nodes that
 \`predastore dev\` did not start, pass the same directory and keys as to \`s3d\`.`,
 } as const;

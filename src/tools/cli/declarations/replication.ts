@@ -24,6 +24,7 @@ export const REPLICATION = {
     status: {
       summary: 'count pending, failed and excluded versions',
       options: { '--caught-up': 'exit with 1 unless there are none', '--site NAME': 'only this site' },
+      rules: { needs: { site: ['caught-up'] } },
     },
     list: {
       summary: 'list these versions with the reason',
@@ -33,6 +34,7 @@ export const REPLICATION = {
         '--limit N': 'versions per page; default 1000',
         '--after TOKEN': 'continue after an earlier page',
       },
+      rules: { once: ['state'], mayBeEmpty: ['after'] },
     },
     retry: { summary: 'send failed versions again', options: SELECTION },
     pause: { summary: 'pause the whole cluster, also across restarts; new writes stay pending' },
@@ -48,9 +50,23 @@ export const REPLICATION = {
         '-y, --yes': 'refill without asking for confirmation',
         '--no-preview': 'refill at once, without that list and the confirmation',
       },
+      rules: {
+        needs: {
+          refill: ['site'],
+          site: ['refill'],
+          bucket: ['refill'],
+          lost: ['refill'],
+          'dry-run': ['refill'],
+          yes: ['refill'],
+          'no-preview': ['refill'],
+        },
+        excludes: { lost: ['bucket', 'dry-run', 'no-preview'], 'dry-run': ['no-preview'] },
+        once: ['lost'],
+      },
     },
   },
   options: JSON_OPTION,
+  rules: { once: ['bucket', 'site'] },
   details: `--refill also sends back the replicas that came from that site, even those deleted there on purpose.
 It first lists the current objects that this changes, and asks for confirmation at a terminal.
 With --lost it changes no other object, and exits with 1 if it cannot send a listed version.`,

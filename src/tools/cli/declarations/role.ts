@@ -20,6 +20,24 @@ const SETTINGS = {
   '--description TEXT': 'a description',
 } as const;
 
+const SETTING_RULES = {
+  excludes: {
+    'read-only': ['read-write'],
+    policy: ['bucket', 'read-only', 'read-write'],
+    'trust-policy': [
+      'trust-key',
+      'trust-role',
+      'trust-account',
+      'external-id',
+      'provider',
+      'subject',
+      'group',
+    ],
+  },
+  once: ['policy', 'trust-policy', 'provider'],
+  mayBeEmpty: ['description'],
+} as const;
+
 export const ROLE = {
   ...OPERATOR,
   summary: 'manage the roles that keys and OIDC tokens can assume',
@@ -29,8 +47,14 @@ export const ROLE = {
       args: 'NAME',
       summary: 'create a role; say what it may do and who may assume it',
       options: SETTINGS,
+      rules: SETTING_RULES,
     },
-    set: { args: 'NAME', summary: 'change the named settings, and keep the rest', options: SETTINGS },
+    set: {
+      args: 'NAME',
+      summary: 'change the named settings, and keep the rest',
+      options: SETTINGS,
+      rules: SETTING_RULES,
+    },
     show: { args: 'NAME', summary: 'show a role and its policies' },
     'revoke-sessions': { args: 'NAME', summary: 'end all present sessions of a role' },
     remove: { args: 'NAME', summary: 'delete a role and end its sessions' },
@@ -56,6 +80,7 @@ export const SESSION = {
         '--provider ISSUER': 'the issuer or ARN of the provider',
         '--account ACCOUNT': 'only in this account; default: every account with that provider',
       },
+      rules: { once: ['provider', 'account'] },
     },
   },
   options: JSON_OPTION,

@@ -1,6 +1,6 @@
 // Declares `predastore snapshot`.
 
-import { JSON_OPTION, OPERATOR } from '../shared-options.ts';
+import { JSON_OPTION, OPERATOR, OWN_KEY_OVERRIDES } from '../shared-options.ts';
 
 const SCOPE = {
   '--bucket NAME...': 'a bucket; for list, only this bucket',
@@ -58,6 +58,7 @@ export const SNAPSHOT = {
     '--own': 'use your S3 access key; the default without a cluster key',
     ...JSON_OPTION,
   },
+  rules: { overrides: OWN_KEY_OVERRIDES },
   details: `SNAPSHOT is a number or a name. A PERIOD is written as 15m, 12h or 30d.
 NO ONE CAN SHORTEN OR REMOVE A LOCK, not even an operator.
 For --own, set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_CA_BUNDLE; or

@@ -10,5 +10,6 @@ export const WATCH = {
     '--list': 'list first, and again if the position expires; with --since, only then',
     '--versions': 'report versions and delete markers',
   },
+  rules: { mayBeEmpty: ['since'] },
   shared: STORE,
 } as const;

@@ -20,7 +20,7 @@ import {
 } from '../../../cluster/enrollment/setup/system-service.ts';
 import type { INIT } from '../declarations/enrollment.ts';
 import type { Context, Input } from '../input.ts';
-import { misuse, report, type Flags } from '../command.ts';
+import { misuse, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { clusterOfNode } from '../commands/default-node.ts';
 import { shellWord } from '../commands/shell-lines.ts';
@@ -169,12 +169,6 @@ function endpointRows(
 /** Standard output is reserved for the result. */
 export function warn(line: string): void {
   printMessage(`predastore: ${line}`);
-}
-
-/** Refuses the options that have no effect beside the switch `name`. */
-export function refuseBeside(name: string, options: readonly string[], flags: Flags): void {
-  const unused = flags[name] === true ? options.find((option) => flags[option] !== undefined) : undefined;
-  if (unused !== undefined) throw misuse(`--${unused} has no effect with --${name}. Remove one of them.`);
 }
 
 export function checkedAddress(text: string | undefined): string | undefined {

@@ -89,6 +89,8 @@ export function stat(input: Input<typeof STAT>): Promise<number> {
   const location = parseLocation(input.args[0], 'bucket or object');
   return withStore(input, async ({ store, output, version }) => {
     const { bucket: Bucket, key: Key } = location;
+    if (Key === '' && version.VersionId !== undefined)
+      output.log('predastore: warning: --version-id has no effect on a bucket');
     const found: object =
       Key === ''
         ? await store.headBucket({ Bucket })

@@ -6,7 +6,6 @@ import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { S3Error, isS3Error, isS3ErrorCode } from '../../../contracts/s3-errors.ts';
 import type { RM } from '../declarations/objects.ts';
 import type { Input } from '../input.ts';
-import { misuse } from '../command.ts';
 import { folderOf, pagesOf, versionPagesOf } from './objects.ts';
 import { parseLocation, parseObjectLocation, show, type Location } from './location.ts';
 import { result } from './output.ts';
@@ -24,7 +23,6 @@ const EXISTS_UNREADABLE: ReadonlySet<string> = new Set(['MethodNotAllowed', 'Inv
 export function rm(input: Input<typeof RM>): Promise<number> {
   const { recursive = false, versions = false, 'bypass-governance': bypasses = false } = input.flags;
   const bypass: Bypass = bypasses ? { BypassGovernanceRetention: true } : {};
-  if (versions && !recursive) throw misuse('--versions goes with -r; --version-id names one');
   const location = (recursive ? parseLocation : parseObjectLocation)(input.args[0], 'object');
   if (!recursive) return withStore(input, (session) => removeOne(session, location, bypass));
   const folder = folderOf(location);

@@ -31,8 +31,6 @@ export async function withStore(
 ): Promise<number> {
   const { flags, environment } = input;
   const { 'version-id': versionId } = flags;
-  if (versionId !== undefined && flags.recursive === true)
-    throw misuse('--version-id names a version of one object, and -r means many');
   const output = input.output(flags.json === true, flags.quiet === true);
   const store = await openStore(flags, environment);
   try {

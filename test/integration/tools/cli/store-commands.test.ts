@@ -125,7 +125,7 @@ describe('the commands on the store', () => {
     expect((await run('rm', ['--version-id', two, 'photos/cat'])).code).toBe(3);
     expect((await run('get', ['photos/cat', '-'])).out).toBe('one');
     await expect(run('rm', ['-r', '--version-id', two, 'photos/'])).rejects.toThrow('one object');
-    await expect(run('rm', ['--versions', 'photos/cat'])).rejects.toThrow('goes with -r');
+    await expect(run('rm', ['--versions', 'photos/cat'])).rejects.toThrow('--versions needs --recursive');
 
     await store('three');
     await run('rm', ['-r', 'photos/']);

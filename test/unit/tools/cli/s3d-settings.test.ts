@@ -39,10 +39,24 @@ const THREE_HOSTS = hostFile(3);
 const HOST_FILE = ['--config', ONE_HOST];
 
 function run(args: string[], environment: Record<string, string> = {}, names?: string[]) {
-  return resolveSettings(parseS3dFlags(args), { PREDASTORE_CONFIG_DIR: directory, ...environment }, names);
+  return resolveSettings(
+    parseS3dFlags(args).flags,
+    { PREDASTORE_CONFIG_DIR: directory, ...environment },
+    names,
+  );
 }
 
 describe('flags', () => {
+  test('that have no effect are named in the log', () => {
+    const addresses = ['--host', '10.0.0.8', '--gate-bind-addr', '10.0.0.9'];
+    const { settings, notices } = run([...COMPLETE, ...addresses, '--metadata-path', '']);
+    expect(settings.metadataPath).toBeUndefined();
+    expect(notices).toEqual([
+      '--host has no effect with --gate-bind-addr',
+      '--metadata-path has no effect: its value is empty',
+    ]);
+  });
+
   test('name node, data and key; the S3 endpoint may be moved', () => {
     const { settings, logLevel } = run([...COMPLETE, '--host', '0.0.0.0', '--port', '443']);
     expect(settings.node.id).toBe(2);
@@ -61,9 +75,9 @@ describe('flags', () => {
   });
 
   test('--help and --version need nothing else', () => {
-    expect(parseS3dFlags(['-help']).help).toBe(true);
-    expect(parseS3dFlags(['-h']).help).toBe(true);
-    expect(parseS3dFlags(['--version']).version).toBe(true);
+    expect(parseS3dFlags(['-help']).flags.help).toBe(true);
+    expect(parseS3dFlags(['-h']).flags.help).toBe(true);
+    expect(parseS3dFlags(['--version']).flags.version).toBe(true);
   });
 });
 
