@@ -60,7 +60,10 @@ export async function awaitRules(context: Context): Promise<void> {
     await runIdle(context, (operator.downtimeMs - AT_ONCE_MS) / CATCH_UP_RATE);
     operator.downtimeMs = AT_ONCE_MS;
   }
+  const wasHeld = await operator.recovery.isHeldBy('recovery');
   await operator.recovery.endHolds();
+  // What the rules wrongly delete shows only once they have run.
+  if (wasHeld) await context.site.time.sleep(RULES_RUN_MS);
   await clients.do((workload) => workload.dated.check({ awaitsRules: true }));
   await clients.check();
 }
