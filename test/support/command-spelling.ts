@@ -6,6 +6,7 @@
 import { messageOf } from '../../src/base/core/errors.ts';
 import { COMMANDS } from '../../src/tools/cli/command-table.ts';
 import { findCommand } from '../../src/tools/cli/command-tree.ts';
+import { namesOf, optionsOf } from '../../src/tools/cli/command.ts';
 import { checkOptions } from '../../src/tools/cli/option-rules.ts';
 import { parseCommand } from '../../src/tools/cli/parse-command.ts';
 
@@ -53,9 +54,12 @@ function wordsOf(text: string): string[] {
 function parsingProblem(line: readonly string[], form: Form): string | undefined {
   try {
     const parsed = parseCommand(COMMANDS, line);
-    const { typedAs } = parsed;
-    const [warning] = form === 'line' ? checkOptions('predastore', COMMANDS[parsed.name], parsed) : [];
+    const { name, flags, typedAs } = parsed;
+    const [warning] = form === 'line' ? checkOptions('predastore', COMMANDS[name], parsed) : [];
     if (warning !== undefined) return warning;
+    const omitted = Object.entries(optionsOf(COMMANDS[name])).filter(([, text]) => text === '');
+    const earlier = namesOf(Object.fromEntries(omitted)).find((option) => option in flags);
+    if (earlier !== undefined) return `--${earlier} is spelled differently in the help, or left out`;
     return typedAs === undefined ? undefined : `"${typedAs}" is an earlier spelling`;
   } catch (error) {
     return form === 'mention' && OMISSION.test(messageOf(error)) ? undefined : messageOf(error);

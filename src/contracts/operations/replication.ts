@@ -2,7 +2,7 @@
 
 import { operation } from '../declaration.ts';
 import { ofBucket } from '../members.ts';
-import { INT32_MAX, integer, list, object, oneOf, text } from '../shape.ts';
+import { flag, INT32_MAX, integer, list, object, oneOf, text } from '../shape.ts';
 import { SITE_CA_BYTES_MAX, SITE_USERS_MAX } from '../sites.ts';
 import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS, BUCKET_RULES_ERRORS, tag } from './shared.ts';
 
@@ -153,6 +153,7 @@ const site = {
   endpoint: siteEndpoint,
   region: text(255, 'Its region.'),
   access_key_id: siteKey,
+  has_ca: flag('It was added at run time, and has a CA certificate of its own.').optional(),
   ...siteLimits,
   accounts: siteAccounts,
   accounts_from: oneOf(

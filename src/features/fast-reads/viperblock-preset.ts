@@ -18,7 +18,7 @@ const PRESET: FastReads = {
   rules: [{ keys: CHUNK_KEYS, writeOnce: true, fullCopy: true }],
   leaseMs: FAST_READ_LIMITS.leaseMsDefault,
 };
-const COMMAND = `predastore bucket fast-reads --bucket NAME --write-once '${CHUNK_KEYS}' --full-copy '${CHUNK_KEYS}'`;
+const COMMAND = `predastore bucket fast-reads BUCKET --write-once '${CHUNK_KEYS}' --full-copy '${CHUNK_KEYS}'`;
 const RETRY_MIN_MS = 500;
 const RETRY_MAX_MS = 30_000;
 

@@ -78,7 +78,7 @@ export const COMMANDS: Readonly<Record<string, Runnable>> = {
   bucket: command(BUCKET, async () => (await import('./store/ls.ts')).ls),
   'bucket add': command(BUCKET_ADD, async () => (await import('./store/buckets.ts')).addBucket),
   'bucket remove': command(BUCKET_REMOVE, async () => (await import('./store/buckets.ts')).removeBucket),
-  'bucket quota': command(BUCKET_QUOTA, async () => (await import('./commands/usage.ts')).quota),
+  'bucket quota': command(BUCKET_QUOTA, async () => (await import('./commands/quota.ts')).quota),
   'bucket rate-limit': command(
     BUCKET_RATE_LIMIT,
     async () => (await import('./commands/rate-limit.ts')).rateLimit,

@@ -55,6 +55,8 @@ export interface Subcommand {
 export interface Command extends Subcommand {
   /** The first one is the default. Their arguments come before those of the command. */
   readonly subcommands?: Readonly<Record<string, Subcommand>>;
+  /** Options that take the place of the first argument. With one of them, the other arguments move up. */
+  readonly insteadOfArgument?: readonly string[];
   /**
    * The parser reads the options of the other subcommands too, as released versions did. A subcommand refuses
    * those that its rules do not ignore.

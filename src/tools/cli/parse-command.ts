@@ -1,7 +1,6 @@
 // Finds the command that a `predastore` command line names, and checks the options and arguments against its
 // declaration. Options may stand anywhere after the first word, also before a subcommand.
 
-import { statSync } from 'node:fs';
 import { findCommand, subcommandsAt, type Found } from './command-tree.ts';
 import {
   misuse,
@@ -15,7 +14,7 @@ import {
 } from './command.ts';
 import { EARLIER_SPELLINGS } from './earlier-spellings.ts';
 import type { Input } from './input.ts';
-import { configFileOf } from './local/config-file.ts';
+import { configFileOf, isClusterFile } from './local/config-file.ts';
 import { alternatives, suggestSubcommand, unknownCommand } from './suggestions.ts';
 
 interface ParsedCommand extends Pick<Input<unknown>, 'args' | 'cluster' | 'typedAs'> {
@@ -48,7 +47,7 @@ export function parseCommand(commands: Commands, line: readonly string[]): Parse
   const stray = given.find((flag) => !allowedFlags(found).includes(flag));
   if (stray !== undefined) throw misuse(`${called} does not take --${stray}. See ${called} --help.`);
   const { values: flags, repeated } = parseOptions(called, rest, optionsOf(command));
-  return { name, subcommand, flags, repeated, typedAs, ...argumentsOf(called, found) };
+  return { name, subcommand, flags, repeated, typedAs, ...argumentsOf(called, found, given) };
 }
 
 /** The options of every command whose words can begin with `noun`. */
@@ -83,7 +82,7 @@ function releasedDefault(
     isNewSubcommand(noun, word) &&
     expectedArguments(noun).join(' ') === '[CLUSTER]' &&
     flags.every((flag) => allowedFlags(noun).includes(flag)) &&
-    isFile(word);
+    isClusterFile(word);
   return isCluster ? { ...noun, args: [word] } : undefined;
 }
 
@@ -92,11 +91,6 @@ function isNewSubcommand({ name, command, typedAs }: Found, word: string): boole
   const words = `${typedAs ?? name} ${word}`;
   if (EARLIER_SPELLINGS.has(words)) return false;
   return !Object.hasOwn(command.subcommands ?? {}, word) || [...EARLIER_SPELLINGS.values()].includes(words);
-}
-
-function isFile(word: string): boolean {
-  const file = word === '' ? undefined : configFileOf(word);
-  return file !== undefined && !statSync(file).isDirectory();
 }
 
 /** A cluster in the place of the subcommand selects the default subcommand: `predastore key 3node`. */
@@ -133,9 +127,14 @@ function expectedArguments(found: Found): string[] {
   return [subcommands?.[subcommandOf(found)]?.args, args].flatMap((text) => text?.split(' ') ?? []);
 }
 
-function argumentsOf(called: string, found: Found): Pick<ParsedCommand, 'args' | 'cluster'> {
+function argumentsOf(
+  called: string,
+  found: Found,
+  given: readonly string[],
+): Pick<ParsedCommand, 'args' | 'cluster'> {
   const { args, command } = found;
-  const expected = expectedArguments(found);
+  const isReplaced = command.insteadOfArgument?.some((name) => given.includes(name)) === true;
+  const expected = expectedArguments(found).slice(isReplaced ? 1 : 0);
   const usage = `Usage: ${[called, ...expected].join(' ')}`;
   const next = expected[args.length];
   const { choices } = command;

@@ -113,7 +113,7 @@ function testOperation() {
     await run(OPERATION, "Requests on Spinifex's NATS system");
     await container.run(blocks.takeAll(OPERATION, 'Faster guest disks'));
 
-    expect(await container.run('predastore bucket fast-reads --bucket predastore')).toContain('chunk.*.bin');
+    expect(await container.run('predastore bucket fast-reads predastore')).toContain('chunk.*.bin');
     await untilValue(
       () => container.run('predastore status --json'),
       (status) => /"shared_nats_up": *true/.test(status),

@@ -71,9 +71,9 @@ test('a schedule runs, survives a restart, and keeps its snapshot when it is del
   expect(await callers.operator('schedules')).toEqual({ code: 0, text });
   const replace = ['schedule', 'yearly', '--bucket', 'two', '--every', '365d', '--keep', '2'];
   expect((await snapshot(...replace)).text).toMatch(
-    /was: one two every 365 days.*\n.*no more snapshots of one\./,
+    /yearly: --bucket one --bucket two\n.*no more snapshots of one\./,
   );
-  expect((await snapshot(...replace)).text).not.toContain('replaced');
+  expect((await snapshot(...replace)).text).not.toContain('Replaced');
   expect((await snapshot('unschedule', 'yearly')).code).toBe(0);
   const { Snapshots } = JSON.parse((await snapshot('list', '--bucket', 'two', '--json')).text);
   expect(Snapshots).toMatchObject([{ Schedule: 'yearly' }]);

@@ -87,6 +87,7 @@ test.each([
   ['predastore repair shows the progress.', 'prose', '"repair" is spelled "tasks status repair"'],
   ['predastore help quota', 'line', '"quota" is spelled "bucket quota"'],
   ['predastore key --name ci create', 'line', 'earlier spelling'],
+  ['predastore bucket rate-limit photos --lift', 'line', '--lift is spelled differently'],
   ['predastore stauts', 'prose', 'no command'],
   ['predastore bucket add', 'line', 'missing BUCKET'],
   ['predastore bucket add photos --size', 'line', '--size'],

@@ -138,6 +138,7 @@ function entryOf(site: Site): SiteEntry {
     name,
     source: file === undefined ? 'metadata' : 'file',
     ...identityOf(site),
+    ...(hasStoredCa(site) && { has_ca: true }),
     ...(settings?.quicPort !== undefined && { quic_port: settings.quicPort }),
     ...(rate !== undefined && { rate_mib: rate / MIB }),
     ...(settings?.fullSpeed && { full_speed: hoursText(settings.fullSpeed) }),
@@ -146,6 +147,10 @@ function entryOf(site: Site): SiteEntry {
     buckets: [...buckets],
     ...(warning !== undefined && { warning }),
   };
+}
+
+function hasStoredCa({ file, record }: Site): boolean {
+  return file === undefined && record?.connection?.ca !== undefined;
 }
 
 function identityOf({ config, record }: Site): Pick<SiteEntry, 'endpoint' | 'region' | 'access_key_id'> {

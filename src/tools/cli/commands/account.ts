@@ -11,6 +11,7 @@ import type { Input } from '../input.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
 import { tableLines } from '../table.ts';
 import { accountIds, listAccounts } from './account-names.ts';
+import { changeSetting } from './change-setting.ts';
 import { allPages, withCalls, type NodeCalls } from './node-calls.ts';
 import { limitsOf } from './usage.ts';
 import { accessText, listUsers } from './user.ts';
@@ -43,9 +44,20 @@ const ACTIONS: Readonly<Record<Input<typeof ACCOUNT>['subcommand'], Action>> = {
     return [created, [`Account ${name} has the id ${created.account}.`, next]];
   },
   show: async (calls, { args: [wanted = ''] }) => show(calls, await find(calls, wanted)),
-  rename: async (calls, { args: [wanted = '', name = ''] }) => {
-    const request = { name: checkedName(name), account: (await find(calls, wanted)).account, rename: true };
-    const renamed = await calls.askAny('AdminCreateAccount', request);
+  rename: async (calls, input) => {
+    const [wanted = '', name = ''] = input.args;
+    checkedName(name);
+    const { account: id, name: earlier } = await find(calls, wanted);
+    const renamed = await changeSetting(input, {
+      read: () => Promise.resolve(earlier || undefined),
+      write: () => calls.askAny('AdminCreateAccount', { name, account: id, rename: true }),
+      compare: (before) => ({
+        subject: `the account ${id}`,
+        before: { 'the name': before },
+        after: { 'the name': name },
+        command: ['account', 'rename', id, before],
+      }),
+    });
     return [renamed, [`Account ${renamed.account} is now named ${name}.`]];
   },
   remove: async (calls, { args: [wanted = ''] }) => {

@@ -9,6 +9,7 @@ import type { CONFIG } from '../declarations/config.ts';
 import type { Input } from '../input.ts';
 import { CommandError, EXIT, misuse, report } from '../command.ts';
 import { configFileOf } from '../local/config-file.ts';
+import { changeSetting, type Comparison } from './change-setting.ts';
 import { clusterAccess, variable } from './cluster-access.ts';
 import { clusterNamed } from './clusters.ts';
 import {
@@ -54,10 +55,25 @@ function get(input: Input<typeof CONFIG>, key: string): Promise<number> {
 
 function change(input: Input<typeof CONFIG>, request: RequestOf<'AdminChangeSetting'>): Promise<number> {
   return withCalls(input, async (calls) => {
-    const reply = await fromNodes(calls, calls.askAny('AdminChangeSetting', request));
+    const reply = await changeSetting(input, {
+      read: async () => (await calls.askAny('AdminSettings', { key: request.key })).settings[0],
+      write: () => fromNodes(calls, calls.askAny('AdminChangeSetting', request)),
+      compare: (before, { changed, settings: [after] }) =>
+        changed ? comparisonOf(before, after?.stored) : undefined,
+    });
     report(input.flags, reply, changeLines(reply));
     return nodesWithoutStoredValue(reply).length === 0 ? EXIT.ok : EXIT.failed;
   });
+}
+
+function comparisonOf({ key, stored, values }: Overview['settings'][number], after?: string): Comparison {
+  const used = values.map(({ value, source }) => `${value || 'no value'} (${source})`).join(' and ');
+  return {
+    subject: 'the settings of the cluster',
+    before: { [key]: `= ${stored ?? (used || 'no value')}` },
+    after: { [key]: after === undefined ? undefined : `= ${after}` },
+    command: stored === undefined ? ['config', 'unset', key] : ['config', 'set', key, stored],
+  };
 }
 
 /** An invalid file is thrown, with the message that `s3d` would give. */

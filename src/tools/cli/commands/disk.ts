@@ -12,6 +12,7 @@ import type { DISK } from '../declarations/disk.ts';
 import type { Input } from '../input.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
+import { changeSetting, type Comparison } from './change-setting.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { withCalls, type NodeCalls } from './node-calls.ts';
 import { warnOfUnusableSpace } from './unusable-space.ts';
@@ -31,15 +32,34 @@ export async function disk(input: Input<typeof DISK>): Promise<number> {
     const nodes = await calls.storageNodes();
     if (subcommand === 'list') return list(calls, id === undefined ? nodes : [named(id, nodes)], flags);
     const node = id === undefined ? localNode(nodes, access) : named(id, nodes);
-    const answer = await calls.ask<Reply>(node, 'AdminDisks', { node, ...request }, CHANGE_TIMEOUT_MS);
-    if (answer.kind === 'silent') throw failureOf(node, answer.reason);
-    const { result } = answer;
+    const ask = async (change: RequestOf<'AdminDisks'>, timeoutMs?: number): Promise<Reply> => {
+      const answer = await calls.ask<Reply>(node, 'AdminDisks', { node, ...change }, timeoutMs);
+      if (answer.kind === 'silent') throw failureOf(node, answer.reason);
+      return answer.result;
+    };
+    const result = await changeSetting(input, {
+      read: async () => request.kind && (await ask({})),
+      write: () => ask(request, CHANGE_TIMEOUT_MS),
+      compare: comparisonOf,
+    });
     const done = `Disk ${result.disk ?? ''} of node ${node} ${DONE[subcommand]}.`;
     report(flags, result, [done, ...describeNode(result)]);
     for (const warning of result.warnings) printMessage(`Warning: ${warning}`);
     if (subcommand === 'add' || subcommand === 'replace') await warnOfUnusableSpace(calls, node);
     return EXIT.ok;
   });
+}
+
+function comparisonOf(before: Reply, after: Reply): Comparison {
+  const kindIn = ({ disks }: Reply): DiskKind | undefined =>
+    disks.find((one) => one.disk === after.disk)?.kind;
+  return {
+    subject: `disk ${after.disk ?? ''} of node ${after.node_id}`,
+    before: { '--kind': kindIn(before) },
+    after: { '--kind': kindIn(after) },
+    command: ['disk', 'set', String(after.disk)],
+    options: { '--node': after.node_id },
+  };
 }
 
 const DONE = {

@@ -1,4 +1,4 @@
-// `predastore bucket fast-reads` shows, sets and removes the fast-read options of a bucket or of the
+// `predastore bucket fast-reads` shows, sets and clears the fast-read options of a bucket or of the
 // cluster.
 
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
@@ -11,21 +11,35 @@ import type { BUCKET_FAST_READS } from '../declarations/bucket.ts';
 import type { Input } from '../input.ts';
 import { CommandError, EXIT, misuse, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
-import { printReply, withCalls, type NodeCalls } from './node-calls.ts';
+import { actionOf, targetOf } from './bucket-settings.ts';
+import { changeSetting, type Values } from './change-setting.ts';
+import { printOutcome, withCalls, type NodeCalls } from './node-calls.ts';
 import { wholeNumberIn } from '../values/numbers.ts';
 
 type Flags = Input<typeof BUCKET_FAST_READS>['flags'];
 type Conversion = ReplyOf<'AdminConvertBucket'>;
 type Request = RequestOf<'AdminFastReads'>;
+type Reply = ReplyOf<'AdminFastReads'>;
 
+const VALUES = ['leases', 'write-once', 'full-copy', 'lease-ms'];
 const POLL_MS = 500;
 const PRINT_INTERVAL_MS = 10_000;
 
 export function fastReads(input: Input<typeof BUCKET_FAST_READS>): Promise<number> {
   if (input.flags.cluster === true) return clusterLeases(input);
-  const request = requestOf(input.flags);
+  const request = requestOf(input);
+  const { bucket } = request;
   return withCalls(input, async (calls) => {
-    const reply = await calls.askAny('AdminFastReads', request);
+    const reply = await changeSetting(input, {
+      read: async () => request.rules && (await calls.askAny('AdminFastReads', { bucket })),
+      write: () => calls.askAny('AdminFastReads', request),
+      compare: (before, after) => ({
+        subject: `the fast reads of the bucket ${bucket}`,
+        before: valuesOf(before),
+        after: valuesOf(after),
+        command: ['bucket', 'fast-reads', bucket],
+      }),
+    });
     if (input.flags.convert !== true) {
       report(input.flags, reply, linesOf(reply));
       return EXIT.ok;
@@ -40,21 +54,45 @@ export function fastReads(input: Input<typeof BUCKET_FAST_READS>): Promise<numbe
 function clusterLeases(input: Input<typeof BUCKET_FAST_READS>): Promise<number> {
   const request = clusterRequestOf(input.flags);
   const off = 'the cluster has no read leases for all buckets; a bucket may have its own';
-  return printReply(input, 'AdminClusterLeases', request, (reply) => [
-    reply.lease_ms === undefined ? off : clusterLine(reply.lease_ms),
-  ]);
+  return printOutcome(input, async (calls) => {
+    const json = await changeSetting(input, {
+      read: async () => (request.enabled === undefined ? undefined : calls.askAny('AdminClusterLeases', {})),
+      write: () => calls.askAny('AdminClusterLeases', request),
+      compare: (before, after) => ({
+        subject: 'the fast reads of the cluster',
+        before: { '--leases': before.enabled || undefined, '--lease-ms': before.lease_ms },
+        after: { '--leases': after.enabled, '--lease-ms': after.lease_ms },
+        command: ['bucket', 'fast-reads'],
+        options: { '--cluster': true },
+      }),
+    });
+    return { json, lines: [json.lease_ms === undefined ? off : clusterLine(json.lease_ms)] };
+  });
+}
+
+function valuesOf({ rules, lease_ms: leaseMs }: Reply): Values {
+  const patterns = (option: 'write_once' | 'full_copy'): string[] =>
+    rules.filter((rule) => rule[option] === true).map(({ keys }) => keys);
+  const some = patterns('write_once').filter((keys) => keys !== '*');
+  const copied = patterns('full_copy');
+  return {
+    '--leases': patterns('write_once').includes('*') || undefined,
+    '--write-once': some.length === 0 ? undefined : some,
+    '--full-copy': copied.length === 0 ? undefined : copied,
+    '--lease-ms': leaseMs,
+  };
 }
 
 function clusterRequestOf(flags: Flags): RequestOf<'AdminClusterLeases'> {
-  const { leases = false, remove = false, 'lease-ms': lease } = flags;
+  const { leases = false, 'lease-ms': lease } = flags;
   const ofBucket = (['bucket', 'write-once', 'full-copy', 'convert'] as const).find(
     (name) => flags[name] !== undefined,
   );
   if (ofBucket !== undefined)
     throw misuse(`--${ofBucket} applies to one bucket: leave it out, or leave out --cluster`);
-  if (remove && leases) throw misuse('--remove turns leases off: leave out --leases');
+  const clears = actionOf(flags, VALUES) === 'clear';
   if (lease !== undefined && !leases) throw misuse('--lease-ms applies only together with --leases');
-  if (!remove && !leases) return {};
+  if (!clears && !leases) return {};
   return { enabled: leases, ...(lease !== undefined && { lease_ms: leaseMsOf(lease) }) };
 }
 
@@ -86,16 +124,19 @@ function progressOf({ converted_blobs: blobs, converted_bytes: bytes, problem }:
   return `Converted ${counted(blobs, 'blob')} of ${bytesText(bytes)}.${problem === undefined ? '' : ` ${problem}`}`;
 }
 
-function requestOf(flags: Flags): Request {
-  const { bucket, remove = false, 'lease-ms': lease } = flags;
-  if (bucket === undefined || bucket === '')
-    throw misuse('name the bucket with --bucket NAME, or give --cluster');
+function requestOf(input: Input<typeof BUCKET_FAST_READS>): Request {
+  const { flags } = input;
+  const { bucket } = targetOf(input);
+  const { 'lease-ms': lease } = flags;
+  if (bucket === undefined)
+    throw misuse('name a bucket, as in "predastore bucket fast-reads photos", or give --cluster');
+  const action = actionOf(flags, VALUES);
+  if (action === 'show' && flags.convert === true)
+    throw misuse('--show changes nothing: leave it out, or leave out --convert');
   const rules = rulesOf(flags);
-  if (remove && rules.length > 0)
-    throw misuse('--remove removes all options: leave out --leases, --write-once and --full-copy');
   if (lease !== undefined && !rules.some((rule) => rule.write_once))
     throw misuse('--lease-ms applies only together with --write-once PATTERN or --leases');
-  if (!remove && rules.length === 0) return { bucket };
+  if (action !== 'clear' && rules.length === 0) return { bucket };
   return { bucket, rules, ...(lease !== undefined && { lease_ms: leaseMsOf(lease) }) };
 }
 
@@ -120,12 +161,12 @@ function leaseMsOf(text: string): number {
   return wholeNumberIn('--lease-ms', text, { min: leaseMsMin, max: leaseMsMax });
 }
 
-function linesOf(reply: ReplyOf<'AdminFastReads'>): string[] {
+function linesOf(reply: Reply): string[] {
   const { cluster_lease_ms: clusterMs } = reply;
   return [...ruleLines(reply), ...(clusterMs === undefined ? [] : [clusterLine(clusterMs)])];
 }
 
-function ruleLines({ bucket, rules, lease_ms: leaseMs }: ReplyOf<'AdminFastReads'>): string[] {
+function ruleLines({ bucket, rules, lease_ms: leaseMs }: Reply): string[] {
   if (rules.length === 0) return [`bucket ${bucket} has no fast-read options`];
   return rules.map(({ keys, write_once: writeOnce, full_copy: fullCopy }) => {
     const options = [

@@ -11,9 +11,10 @@ import { misuse, notFound, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { refusesUnknownField } from './admin-errors.ts';
+import { changeSetting, NONE, type Values } from './change-setting.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
-import { readPolicyFile } from './policy-file.ts';
+import { policyWord, readPolicyFile } from './policy-file.ts';
 import { findPublicEndpoint } from './public-endpoint.ts';
 import { keptKeyLines, warnOfSilentNodes } from './revocation-notes.ts';
 import { exportLine } from './shell-lines.ts';
@@ -32,7 +33,7 @@ export function key(input: Input<typeof KEY>): Promise<number> {
   const { flags, subcommand, args } = input;
   return withCalls(input, async (calls, access) => {
     const account = flags.account ?? access.config?.credentials[0]?.accountId;
-    const asked = { flags, id: args[0] ?? '', account, access, label: await accountLabels(calls) };
+    const asked = { ...input, id: args[0] ?? '', account, access, label: await accountLabels(calls) };
     if (subcommand !== 'list' && subcommand !== 'add') await checkAccount(calls, input);
     await { list, add: create, show, limit, remove: revoke }[subcommand](calls, asked);
     return 0;
@@ -41,6 +42,7 @@ export function key(input: Input<typeof KEY>): Promise<number> {
 
 interface Asked {
   readonly flags: Flags;
+  readonly cluster: string | undefined;
   readonly id: string;
   readonly account: string | undefined;
   readonly access: ClusterAccess;
@@ -118,18 +120,41 @@ async function show(calls: NodeCalls, { flags, id, label }: Asked): Promise<void
   ]);
 }
 
-async function limit(calls: NodeCalls, { flags, id, label }: Asked): Promise<void> {
+async function limit(calls: NodeCalls, asked: Asked): Promise<void> {
+  const { flags, id, label } = asked;
   const limits = limitsIn(flags);
   if (Object.keys(limits).length === 0)
     throw misuse(
       'key limit needs at least one of --bucket, --read-only, --read-write, --replication, --policy, --expires',
     );
-  const changed = await sendLimits(
-    limits,
-    (sent) => calls.askAny('AdminLimitKey', { access_key_id: id, ...sent }),
-    async () => (await find(calls, id)).policy ?? '',
-  );
+  const isSameScope = Object.keys(scopeIn(flags)).length === 0;
+  const changed = await changeSetting(asked, {
+    read: () => find(calls, id),
+    write: () =>
+      sendLimits(
+        limits,
+        (sent) => calls.askAny('AdminLimitKey', { access_key_id: id, ...sent }),
+        async () => (await find(calls, id)).policy ?? '',
+      ),
+    compare: (before, after) => ({
+      subject: `the key ${id}`,
+      before: valuesOf(before),
+      // The reply does not repeat the policy.
+      after: valuesOf({ ...after, policy: limits.policy ?? (isSameScope ? (before.policy ?? '') : '') }),
+      command: ['key', 'limit', id],
+      merges: true,
+    }),
+  });
   report(flags, changed, [`${id}  ${describe(changed, label)}`, ...expiryLines(flags, changed)]);
+}
+
+function valuesOf({ scope, limited, policy = '', expires }: Key): Values {
+  return {
+    ...(scope === undefined || scope.buckets.length === 0
+      ? { '--policy': limited ? policyWord(policy) : NONE }
+      : { '--bucket': scope.buckets, '--read-only': scope.read_only, '--replication': scope.replication }),
+    '--expires': expires || 'never',
+  };
 }
 
 /**
@@ -201,7 +226,7 @@ function eitherOf(flags: Flags, on: keyof Flags, off: keyof Flags): boolean | un
 }
 
 function policyIn(file: string): string {
-  if (file === 'none') return '';
+  if (file === NONE) return '';
   const { text, warnings } = readPolicyFile(file);
   for (const warning of warnings) printMessage(`predastore: warning: ${warning}`);
   return text;

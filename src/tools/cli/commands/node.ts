@@ -10,6 +10,7 @@ import { counted } from '../../../base/core/amounts.ts';
 import type { NODE } from '../declarations/node.ts';
 import type { Input } from '../input.ts';
 import { misuse, report } from '../command.ts';
+import { changeSetting, type Comparison, type Values } from './change-setting.ts';
 import { NodeCalls, withCalls, type NodeAnswer } from './node-calls.ts';
 import { askRing, untilDrained } from './ring-calls.ts';
 import { decimalIn, nodeIdIn } from '../values/numbers.ts';
@@ -29,7 +30,11 @@ export async function node(input: Input<typeof NODE>): Promise<number> {
   return withCalls(input, async (calls, access) => {
     const { ids: nodes, membership } = await calls.members();
     if (request.action !== undefined)
-      await askRing(calls, nodes, withPlacement(request, access.config, membership), membership);
+      await changeSetting(input, {
+        read: () => Promise.resolve(subcommand === 'set' || subcommand === 'add' ? membership : undefined),
+        write: () => askRing(calls, nodes, withPlacement(request, access.config, membership), membership),
+        compare: (before, after) => comparisonOf(Number(request.node), before, after),
+      });
     if (input.flags.wait === true) await untilDrained(calls, nodes, Number(request.node));
     // Programs read the counts, however long they take.
     const count = input.flags.count === true || !process.stdout.isTTY || (await isSoonCounted(calls, nodes));
@@ -47,6 +52,24 @@ export async function node(input: Input<typeof NODE>): Promise<number> {
     ]);
     return 0;
   });
+}
+
+function comparisonOf(id: number, before: Membership, after: Membership): Comparison {
+  const valuesOf = ({ nodes }: Membership): Values => {
+    const member = nodes.find((one) => one.node === id && one.state !== 'outside');
+    if (member === undefined) return {};
+    return {
+      '--weight': member.auto_weight === true ? 'auto' : member.weight,
+      '--domain': member.domain || 'auto',
+    };
+  };
+  return {
+    subject: `the placement of node ${id}`,
+    before: valuesOf(before),
+    after: valuesOf(after),
+    command: ['node', 'set', String(id)],
+    merges: true,
+  };
 }
 
 /**

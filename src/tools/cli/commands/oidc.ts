@@ -8,6 +8,7 @@ import type { OIDC } from '../declarations/oidc.ts';
 import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
+import { changeSetting, fileValue, listValue, NONE, type Values } from './change-setting.ts';
 import { printOutcome, type NodeCalls, type Outcome } from './node-calls.ts';
 import { warnOfSilentNodes } from './revocation-notes.ts';
 import { secretIn } from './secret-input.ts';
@@ -15,9 +16,8 @@ import { secretIn } from './secret-input.ts';
 type Flags = Input<typeof OIDC>['flags'];
 type Request = RequestOf<'AdminSetOidcProvider'>;
 type Description = ReplyOf<'AdminAddOidcProvider'>;
-type Action = (calls: NodeCalls, request: Request) => Promise<Outcome>;
+type Action = (calls: NodeCalls, request: Request, input: Input<typeof OIDC>) => Promise<Outcome>;
 
-const NONE = 'none';
 const UNSET_BY = [
   ['provider-ca', 'ca'],
   ['jwks-url', 'jwks_url'],
@@ -34,7 +34,7 @@ export async function oidc(input: Input<typeof OIDC>): Promise<number> {
     throw misuse(`oidc ${subcommand} needs --account with a name or twelve digits`);
   const console = await consoleIn(flags);
   const request = { account, issuer: args[0] ?? '', ...settingsIn(flags), ...(console && { console }) };
-  return printOutcome(input, (calls) => ACTIONS[subcommand](calls, request));
+  return printOutcome(input, (calls) => ACTIONS[subcommand](calls, request, input));
 }
 
 const ACTIONS: Readonly<Record<Input<typeof OIDC>['subcommand'], Action>> = {
@@ -46,7 +46,25 @@ const ACTIONS: Readonly<Record<Input<typeof OIDC>['subcommand'], Action>> = {
   },
   add: async (calls, { unset: _defaults, ...request }) =>
     changed(await calls.askAny('AdminAddOidcProvider', request)),
-  set: async (calls, request) => changed(await calls.askAny('AdminSetOidcProvider', request)),
+  set: async (calls, request, input) => {
+    const { account } = request;
+    const reply = await changeSetting(input, {
+      read: () => calls.askAny('AdminListOidcProviders', { account }),
+      write: () => calls.askAny('AdminSetOidcProvider', request),
+      compare: ({ providers }, after) => {
+        const before = providers.find(({ arn }) => arn === after.arn);
+        return {
+          subject: `the provider ${after.issuer}`,
+          before: before === undefined ? {} : valuesOf(before),
+          after: valuesOf(after, input.flags),
+          command: ['oidc', 'set', after.issuer],
+          options: { '--account': account },
+          merges: true,
+        };
+      },
+    });
+    return changed(reply);
+  },
   test: async (calls, { account, issuer }) => {
     const json = await calls.askAny('AdminTestOidcProvider', { account, issuer });
     const lines = json.checks.map(
@@ -60,6 +78,21 @@ const ACTIONS: Readonly<Record<Input<typeof OIDC>['subcommand'], Action>> = {
     return { json: { removed: issuer, account }, lines: [`Removed ${issuer}. Its sessions have ended.`] };
   },
 };
+
+function valuesOf({ console, ...provider }: Description, given: Flags = {}): Values {
+  return {
+    '--audience': listValue(provider.audiences),
+    '--provider-ca': fileValue(provider.has_ca, given['provider-ca']),
+    '--jwks-url': provider.jwks_url ?? NONE,
+    '--jwks-file': fileValue(provider.has_static_keys, given['jwks-file']),
+    '--display-name': console?.name ?? NONE,
+    '--client-id': console?.client_id,
+    '--client-secret-file': console && fileValue(console.has_client_secret, given['client-secret-file']),
+    '--scope': console?.scopes,
+    '--groups-claim': console?.groups_claim,
+    '--group-role': console?.roles.map(({ group, role }) => `${group}=${role}`),
+  };
+}
 
 function changed(json: Description): Outcome {
   const hint = `The provider was not contacted. Check it with: predastore oidc test ${json.issuer} --account ${json.account}`;

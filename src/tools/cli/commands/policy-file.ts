@@ -3,6 +3,7 @@
 // The cluster answers with the messages of AWS, which name no position. It also accepts a statement that it
 // cannot evaluate, and then lets an Allow grant nothing and a Deny apply.
 
+import { existsSync } from 'node:fs';
 import { ruleOfKey } from '../../../auth/policy/condition-keys.ts';
 import { parseOperator, type Condition } from '../../../auth/policy/condition.ts';
 import { PolicyProblem, parseNewIdentityPolicy } from '../../../auth/policy/document.ts';
@@ -23,8 +24,8 @@ export interface PolicyFile {
 const STRING_OR_TRAILING_COMMA = /"(?:[^"\\]|\\.)*"|,(?=\s*[\]}])/g;
 
 export function readPolicyFile(file: string): PolicyFile {
-  return readChecked(file, (text) =>
-    [...warningsOf(text), ...copiedPatternWarnings(text)].map((warning) => `${file}: ${warning}`),
+  return readChecked(file, (text, source) =>
+    [...warningsOf(text), ...copiedPatternWarnings(text)].map((warning) => `${source}: ${warning}`),
   );
 }
 
@@ -36,15 +37,23 @@ export function readTrustPolicyFile(file: string): string {
   }).text;
 }
 
-/** `check` returns the warnings, or throws PolicyProblem. */
-function readChecked(file: string, check: (text: string) => readonly string[]): PolicyFile {
-  const { decoded } = openTextFile(file, { what: 'policy', limitBytes: BUCKET_POLICY_BYTES_MAX });
-  const text = textIn(file, decoded);
-  requireJson(file, text);
+/** A stored policy on one line, as the value of an option. A string of JSON contains no raw line break. */
+export function policyWord(policy: string): string {
+  return policy.trim().replaceAll(/[\r\n\t]\s*/g, ' ');
+}
+
+/** `given` is a file or the policy itself. `check` returns the warnings, or throws PolicyProblem. */
+function readChecked(given: string, check: (text: string, source: string) => readonly string[]): PolicyFile {
+  const isText = given.startsWith('{') && !existsSync(given);
+  const source = isText ? 'the policy' : given;
+  const text = isText
+    ? given
+    : textIn(given, openTextFile(given, { what: 'policy', limitBytes: BUCKET_POLICY_BYTES_MAX }).decoded);
+  requireJson(source, text);
   try {
-    return { text, warnings: check(text) };
+    return { text, warnings: check(text, source) };
   } catch (error) {
-    throw error instanceof PolicyProblem ? misuse(`${file}: ${error.message}`, error) : error;
+    throw error instanceof PolicyProblem ? misuse(`${source}: ${error.message}`, error) : error;
   }
 }
 

@@ -1,25 +1,34 @@
-// predastore bucket rate-limit: lists, sets and lifts the rate limits of accounts and buckets.
+// `predastore bucket rate-limit` shows, sets and clears the rate limits of accounts and buckets.
 
 import { bytesText } from '../../../base/core/amounts.ts';
 import { ACCOUNT_ID_PATTERN } from '../../../base/core/ids.ts';
-import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import type { ReplyOf } from '../../../contracts/operations.ts';
 import { RATE_LIMIT_BYTES_MIN } from '../../../base/core/limits.ts';
 import type { BUCKET_RATE_LIMIT } from '../declarations/bucket.ts';
 import type { Input } from '../input.ts';
 import { misuse, report } from '../command.ts';
+import { isClusterFile } from '../local/config-file.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
+import { actionOf, commandFor, requireTarget, targetOf, targetText, type Target } from './bucket-settings.ts';
+import { changeSetting, type Values } from './change-setting.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
 import { largeCountIn } from '../values/numbers.ts';
-import { bytesPerSecondIn } from '../values/sizes.ts';
+import { bytesPerSecondIn, sizeText } from '../values/sizes.ts';
 
 type Entry = ReplyOf<'AdminRateLimits'>['limits'][number];
-type Flags = Input<typeof BUCKET_RATE_LIMIT>['flags'];
+type LimitInput = Input<typeof BUCKET_RATE_LIMIT>;
 
-export function rateLimit(input: Input<typeof BUCKET_RATE_LIMIT>): Promise<number> {
-  const change = changeOf(input.flags);
+export function rateLimit(given: LimitInput): Promise<number> {
+  const action = actionOf(given.flags, ['requests', 'bytes']);
+  const input = action === undefined ? withReleasedCluster(given) : given;
+  const { bucket, account } = input.flags;
+  // Released versions list the limits of a bucket and an account together.
+  const isBoth = action === undefined && bucket !== undefined && account !== undefined;
+  const target = isBoth ? { bucket, account } : targetOf(input);
+  const change = action === 'set' || action === 'clear' ? changeOf(input, target) : undefined;
   return withCalls(input, async (calls) => {
-    if (change !== undefined) await calls.askAny('AdminSetRateLimit', change);
-    const limits = change === undefined ? await listed(calls, input.flags) : [change];
+    if (change !== undefined) await store(calls, input, change);
+    const limits = change === undefined ? await listed(calls, target) : [change];
     const label = await accountLabels(calls);
     const lines = limits.map((entry) => lineOf(entry, label));
     report(input.flags, { limits }, limits.length === 0 ? ['no rate limits'] : lines);
@@ -27,14 +36,18 @@ export function rateLimit(input: Input<typeof BUCKET_RATE_LIMIT>): Promise<numbe
   });
 }
 
-/** Undefined if the flags only ask for a list. */
-function changeOf(flags: Flags): RequestOf<'AdminSetRateLimit'> | undefined {
-  const { requests, bytes, lift = false } = flags;
-  const hasNumbers = (requests ?? bytes) !== undefined;
-  if (!hasNumbers && !lift) return undefined;
-  if (hasNumbers && lift) throw misuse('--lift removes the whole limit: leave out --requests and --bytes');
+/** In released versions, the only argument of a line that lists the limits is the cluster. */
+function withReleasedCluster(input: LimitInput): LimitInput {
+  const [first = '', ...others] = input.args;
+  return others.length === 0 && isClusterFile(first) ? { ...input, args: [], cluster: first } : input;
+}
+
+function changeOf({ flags: { requests, bytes } }: LimitInput, target: Target): Entry {
+  requireTarget(target, 'rate-limit');
+  if (target.account !== undefined && !ACCOUNT_ID_PATTERN.test(target.account))
+    throw misuse(`--account takes a name or twelve digits, not "${target.account}"`);
   return {
-    ...targetOf(flags),
+    ...target,
     ...(requests !== undefined && { requests_per_second: largeCountIn('--requests', requests, { min: 1 }) }),
     ...(bytes !== undefined && {
       bytes_per_second: bytesPerSecondIn('--bytes', bytes, RATE_LIMIT_BYTES_MIN),
@@ -42,16 +55,24 @@ function changeOf(flags: Flags): RequestOf<'AdminSetRateLimit'> | undefined {
   };
 }
 
-function targetOf({ bucket, account }: Flags): Entry {
-  if (bucket !== undefined && account === undefined) return { bucket };
-  if (account === undefined || bucket !== undefined)
-    throw misuse('name one of --bucket NAME and --account ACCOUNT');
-  if (!ACCOUNT_ID_PATTERN.test(account))
-    throw misuse(`--account takes a name or twelve digits, not "${account}"`);
-  return { account };
+async function store(calls: NodeCalls, input: LimitInput, change: Entry): Promise<void> {
+  await changeSetting(input, {
+    read: async () => (await listed(calls, change))[0],
+    write: () => calls.askAny('AdminSetRateLimit', change),
+    compare: (before) => ({
+      subject: `the rate limit of the ${targetText(change)}`,
+      before: valuesOf(before),
+      after: valuesOf(change),
+      ...commandFor('rate-limit', change),
+    }),
+  });
 }
 
-async function listed(calls: NodeCalls, { bucket, account }: Flags): Promise<readonly Entry[]> {
+function valuesOf({ requests_per_second: requests, bytes_per_second: bytes }: Entry): Values {
+  return { '--requests': requests, '--bytes': bytes === undefined ? undefined : sizeText(bytes) };
+}
+
+async function listed(calls: NodeCalls, { bucket, account }: Target): Promise<readonly Entry[]> {
   const pages = await allPages(({ after = '' }) => calls.askAny('AdminRateLimits', { after }));
   const limits = pages.flatMap((page) => page.limits);
   if ((bucket ?? account) === undefined) return limits;

@@ -15,16 +15,22 @@ import type { Input } from '../input.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { accountLabels } from './account-names.ts';
+import { changeSetting, type Comparison, type Values } from './change-setting.ts';
 import { allPages, withCalls, type NodeCalls } from './node-calls.ts';
-import { readPolicyFile, readTrustPolicyFile } from './policy-file.ts';
+import { policyWord, readPolicyFile, readTrustPolicyFile } from './policy-file.ts';
 import { warnOfSilentNodes } from './revocation-notes.ts';
-import { periodIn, periodWords } from '../values/periods.ts';
+import { periodIn, periodText, periodWords } from '../values/periods.ts';
 
 type Flags = Input<typeof ROLE>['flags'];
 type Role = ReplyOf<'AdminListRoles'>['roles'][number];
 type Settings = Omit<RequestOf<'AdminSetRole'>, keyof NameInAccount>;
 type Trust = NonNullable<Settings['trust']>;
-type Action = (calls: NodeCalls, role: NameInAccount, settings: Settings) => Promise<[Role, string[]]>;
+type Action = (
+  calls: NodeCalls,
+  role: NameInAccount,
+  settings: Settings,
+  input: Input<typeof ROLE>,
+) => Promise<[Role, string[]]>;
 
 export function role(input: Input<typeof ROLE>): Promise<number> {
   const { flags, subcommand, args } = input;
@@ -33,7 +39,7 @@ export function role(input: Input<typeof ROLE>): Promise<number> {
   requireSettings(subcommand, settings);
   return withCalls(input, async (calls, { config }) => {
     const target = targetOf(args[0] ?? '', flags.account, config?.credentials[0]?.accountId);
-    const [result, lines] = await ACTIONS[subcommand](calls, target, settings);
+    const [result, lines] = await ACTIONS[subcommand](calls, target, settings, input);
     report(flags, result, lines);
     if (subcommand === 'remove' || subcommand === 'revoke-sessions') await warnOfSilentNodes(calls);
     if (subcommand !== 'remove') for (const warning of result.warnings) warn(warning);
@@ -82,8 +88,12 @@ const ACTIONS: Readonly<Record<Exclude<Input<typeof ROLE>['subcommand'], 'list'>
     const created = await calls.askAny('AdminCreateRole', { ...target, ...settings });
     return [created, [describe(created)]];
   },
-  set: async (calls, target, settings) => {
-    const changed = await calls.askAny('AdminSetRole', { ...target, ...settings });
+  set: async (calls, target, settings, input) => {
+    const changed = await changeSetting(input, {
+      read: async () => (await calls.askAny('AdminListRoles', target)).roles[0],
+      write: () => calls.askAny('AdminSetRole', { ...target, ...settings }),
+      compare: comparisonOf,
+    });
     return [changed, [describe(changed)]];
   },
   show: async (calls, target) => {
@@ -101,6 +111,32 @@ const ACTIONS: Readonly<Record<Exclude<Input<typeof ROLE>['subcommand'], 'list'>
     return [deleted, [`${deleted.arn}  is deleted, and its sessions have ended`]];
   },
 };
+
+function comparisonOf(before: Role, after: Role): Comparison {
+  const hasExternalId = ({ trust_policy: policy = '' }: Role): boolean => /"sts:ExternalId"/i.test(policy);
+  const warning =
+    'The role no longer requires an external id. To keep requiring one, repeat the command with --external-id.';
+  return {
+    subject: `the role ${before.name}`,
+    before: valuesOf(before),
+    after: valuesOf(after),
+    command: ['role', 'set', before.arn],
+    merges: true,
+    notes: hasExternalId(before) && !hasExternalId(after) ? [warning] : [],
+  };
+}
+
+function valuesOf({ scope, policy = '', trust_policy: trust = '', ...rest }: Role): Values {
+  return {
+    ...(scope === undefined || scope.buckets.length === 0
+      ? { '--policy': policyWord(policy) }
+      : { '--bucket': scope.buckets, '--read-only': scope.read_only }),
+    '--trust-policy': policyWord(trust),
+    '--max-session': periodText(rest.max_session_seconds),
+    '--max-key-age': periodText(rest.max_key_seconds ?? ROLE_KEY_SECONDS.default),
+    '--description': rest.description,
+  };
+}
 
 async function list(calls: NodeCalls, flags: Flags): Promise<number> {
   const filter = flags.account === undefined ? {} : { account: checkedAccount(flags.account) };

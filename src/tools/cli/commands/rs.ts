@@ -3,13 +3,14 @@
 import { bytesText, durationText } from '../../../base/core/amounts.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
-import type { NodeId } from '../../../base/core/ids.ts';
+import { nodeId, type NodeId } from '../../../base/core/ids.ts';
 import { SHARDS_MAX } from '../../../base/core/limits.ts';
 import { counted, MEMBERS_CHANGING } from '../../../cluster/health/phrases.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import type { RS } from '../declarations/rs.ts';
 import type { Input } from '../input.ts';
 import { CommandError, EXIT, misuse, report } from '../command.ts';
+import { changeSetting, type Comparison, type Values } from './change-setting.ts';
 import { withCalls, type NodeAnswer, type NodeCalls } from './node-calls.ts';
 import { warnOfUnusableSpace } from './unusable-space.ts';
 import { retryDuringOutage, waitUntil } from './wait-until.ts';
@@ -42,8 +43,13 @@ export async function rs(input: Input<typeof RS>): Promise<number> {
   return withCalls(input, async (calls) => {
     const isChange = request.action !== undefined;
     if (isChange) {
-      const node = await retryDuringOutage(() => change(calls, request), OUTAGE);
-      if (request.action === 'set') await warnOfUnusableSpace(calls, node);
+      const replaces = request.action === 'set' || request.action === 'limit';
+      const reply = await changeSetting(input, {
+        read: async () => (replaces ? statusOf(calls) : undefined),
+        write: () => retryDuringOutage(() => change(calls, request), OUTAGE),
+        compare: comparisonOf,
+      });
+      if (request.action === 'set') await warnOfUnusableSpace(calls, nodeId(Number(reply.node_id)));
     }
     const read = (): Promise<Status> => statusOf(calls);
     const first = await (isChange || flags.wait === true ? retryDuringOutage(read, OUTAGE) : read());
@@ -53,6 +59,35 @@ export async function rs(input: Input<typeof RS>): Promise<number> {
       throw new CommandError(EXIT.failed, 'Re-encoding is paused. Continue it with predastore rs resume.');
     return EXIT.ok;
   });
+}
+
+function comparisonOf(before: Status, after: Reply): Comparison {
+  const valuesOf = (one: Status | Reply): Values => ({
+    'the code': nameOf(one),
+    '--write-floor': one.write_floor,
+    '--limit': one.limit_mib_per_second,
+  });
+  const limitText = ({ limit_mib_per_second: limit }: Status | Reply): string | undefined =>
+    limit === undefined ? undefined : `${limit} MiB/s`;
+  const subject = 'the erasure coding of the cluster';
+  // `rs set` would also end a pause.
+  if (nameOf(before) === nameOf(after) && before.write_floor === after.write_floor)
+    return {
+      subject,
+      before: { 'the limit': limitText(before) },
+      after: { 'the limit': limitText(after) },
+      command: ['rs', 'limit', String(before.limit_mib_per_second)],
+    };
+  const isWeaker =
+    before.parity_shards < after.parity_shards ||
+    before.node_failures_tolerated < after.node_failures_tolerated;
+  return {
+    subject,
+    before: valuesOf(before),
+    after: valuesOf(after),
+    command: ['rs', 'set', nameOf(before)],
+    options: { '--force': isWeaker },
+  };
 }
 
 function requestOf({ subcommand, flags, args: [argument = ''] }: Input<typeof RS>): Request {
@@ -82,11 +117,11 @@ export function codeOf(name: string, text: string): Pick<Request, 'data_shards' 
 }
 
 /** Every action can be repeated, so a node that does not answer is followed by the next one. */
-async function change(calls: NodeCalls, request: Request): Promise<NodeId> {
+async function change(calls: NodeCalls, request: Request): Promise<Reply> {
   const answers: NodeAnswer<Reply>[] = [];
   for (const id of await calls.storageNodes()) {
     const answer = await calls.ask<Reply>(id, 'AdminErasure', request);
-    if (answer.kind === 'answer') return id;
+    if (answer.kind === 'answer') return answer.result;
     if (answer.reason.startsWith(NOT_READY) && (await calls.report(id, 'AdminStatus'))?.metadata_changing)
       throw new PredastoreError(
         'peer-unreachable',

@@ -9,6 +9,7 @@ import type { REPLICATION_SITE } from '../declarations/replication.ts';
 import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
+import { changeSetting, fileValue, listValue, NONE, type Values } from './change-setting.ts';
 import { printOutcome, type NodeCalls, type Outcome } from './node-calls.ts';
 import { wholeNumberIn } from '../values/numbers.ts';
 import { mibPerSecondIn } from '../values/sizes.ts';
@@ -16,14 +17,17 @@ import { mibPerSecondIn } from '../values/sizes.ts';
 type Flags = Input<typeof REPLICATION_SITE>['flags'];
 type Entry = ReplyOf<'AdminAddSite'>;
 type Settings = Omit<RequestOf<'AdminSetSite'>, 'name'>;
-type Action = (calls: NodeCalls, name: string, settings: Settings) => Promise<Outcome>;
-
-const NONE = 'none';
+type Action = (
+  calls: NodeCalls,
+  name: string,
+  settings: Settings,
+  input: Input<typeof REPLICATION_SITE>,
+) => Promise<Outcome>;
 
 export async function site(input: Input<typeof REPLICATION_SITE>): Promise<number> {
   const { flags, subcommand, args } = input;
   const settings = { ...connectionIn(flags), ...optionsIn(flags), ...(await secretIn(flags)) };
-  return printOutcome(input, (calls) => ACTIONS[subcommand](calls, args[0] ?? '', settings));
+  return printOutcome(input, (calls) => ACTIONS[subcommand](calls, args[0] ?? '', settings, input));
 }
 
 const ACTIONS: Readonly<Record<Input<typeof REPLICATION_SITE>['subcommand'], Action>> = {
@@ -46,9 +50,19 @@ const ACTIONS: Readonly<Record<Input<typeof REPLICATION_SITE>['subcommand'], Act
     const json = await calls.askAny('AdminAddSite', request);
     return { json, lines: describe(json) };
   },
-  set: async (calls, name, settings) => {
+  set: async (calls, name, settings, input) => {
     if (Object.keys(settings).length === 0) throw misuse('name a setting to change; see --help');
-    const json = await calls.askAny('AdminSetSite', { name, ...settings });
+    const json = await changeSetting(input, {
+      read: async () => (await calls.askAny('AdminListSites', {})).sites.find((one) => one.name === name),
+      write: () => calls.askAny('AdminSetSite', { name, ...settings }),
+      compare: (before, after) => ({
+        subject: `the site ${name}`,
+        before: valuesOf(before),
+        after: valuesOf(after, input.flags),
+        command: ['replication', 'site', 'set', name],
+        merges: true,
+      }),
+    });
     return { json, lines: describe(json) };
   },
   remove: async (calls, name) => {
@@ -56,6 +70,21 @@ const ACTIONS: Readonly<Record<Input<typeof REPLICATION_SITE>['subcommand'], Act
     return { json: { removed: name }, lines: [`Removed site ${name}. The replicas there are kept.`] };
   },
 };
+
+function valuesOf(entry: Entry, given: Flags = {}): Values {
+  return {
+    '--endpoint': entry.endpoint,
+    '--access-key-id': entry.access_key_id,
+    '--secret-file': fileValue(true, given['secret-file']),
+    '--account': listValue(entry.accounts),
+    '--bucket': entry.buckets,
+    '--site-ca': fileValue(entry.has_ca === true, given['site-ca']),
+    '--region': entry.region,
+    '--quic-port': entry.quic_port ?? NONE,
+    '--rate-mib': entry.rate_mib ?? NONE,
+    '--full-speed': entry.full_speed ?? NONE,
+  };
+}
 
 function connectionIn({ endpoint, 'access-key-id': id, account, bucket }: Flags): Settings {
   const accounts = account?.filter((one) => one !== NONE);

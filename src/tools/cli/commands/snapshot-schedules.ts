@@ -5,11 +5,12 @@ import { INTERVAL_SECONDS_MIN, OPERATOR_OWNER } from '../../../contracts/snapsho
 import type { SNAPSHOT } from '../declarations/snapshot.ts';
 import type { Input } from '../input.ts';
 import { EXIT, misuse, report } from '../command.ts';
+import { changeSetting, type Comparison, type Values } from './change-setting.ts';
 import { nameIn, PERIODS, scopeIn } from './snapshot-arguments.ts';
 import { withSnapshotCalls } from './snapshot-calls.ts';
 import { pagesOf, type Ask } from './tenant-calls.ts';
 import { wholeNumberIn } from '../values/numbers.ts';
-import { periodIn, periodWords } from '../values/periods.ts';
+import { periodIn, periodText, periodWords } from '../values/periods.ts';
 
 type Schedule = ReplyOf<'ListSnapshotSchedules'>['Schedules'][number];
 type Settings = Omit<Schedule, 'Owner'>;
@@ -29,16 +30,15 @@ export function schedule(input: Input<typeof SNAPSHOT>): Promise<number> {
     ...(lock !== undefined && { LockSeconds: periodIn('--lock', lock, PERIODS) }),
   };
   return withSnapshotCalls(input, async (ask, isOperator) => {
-    const owner = isOperator ? (input.flags.account ?? OPERATOR_OWNER) : undefined;
-    // An operator also sees the schedules of other owners, and a tenant only its own.
-    const replaced = (await listSchedules(ask)).find(
-      ({ Name, Owner }) => Name === request.Name && Owner === (owner ?? Owner),
-    );
-    await ask('PutSnapshotSchedule', request);
+    let replaced: Schedule | undefined;
+    await changeSetting(input, {
+      read: async () => (replaced = await findSchedule(ask, isOperator, input)),
+      write: () => ask('PutSnapshotSchedule', request),
+      compare: (before) => comparisonOf(input, before, request),
+    });
     const document = { ...request, ...(replaced && { Replaced: replaced }) };
     report(input.flags, document, [`${request.Name}: ${settingsOf(request)}`]);
     const output = input.output(input.flags.json === true, false);
-    for (const line of replaced === undefined ? [] : replacementNotes(replaced, request)) output.log(line);
     for (const line of shortPeriodWarnings(request)) output.log(line);
     return EXIT.ok;
   });
@@ -54,8 +54,12 @@ export function schedules(input: Input<typeof SNAPSHOT>): Promise<number> {
 
 export function unschedule(input: Input<typeof SNAPSHOT>): Promise<number> {
   const request = { Name: nameIn(input.args[0] ?? '') };
-  return withSnapshotCalls(input, async (ask) => {
-    await ask('DeleteSnapshotSchedule', request);
+  return withSnapshotCalls(input, async (ask, isOperator) => {
+    await changeSetting(input, {
+      read: () => findSchedule(ask, isOperator, input),
+      write: () => ask('DeleteSnapshotSchedule', request),
+      compare: (before) => comparisonOf(input, before),
+    });
     const line = `schedule ${request.Name} is deleted; its snapshots are kept`;
     report(input.flags, { ...request, Deleted: true }, [line]);
     return EXIT.ok;
@@ -69,17 +73,47 @@ async function listSchedules(ask: Ask<'ListSnapshotSchedules'>): Promise<Schedul
   return all;
 }
 
-/** Says what a replacement has changed. A repeated command changes nothing, and gets no note. */
-function replacementNotes(before: Settings, after: Settings): string[] {
-  const names = after.Buckets && [...new Set(after.Buckets)].sort();
-  if (settingsOf(before) === settingsOf({ ...after, ...(names && { Buckets: names }) })) return [];
+/** The schedule that the command line names. An operator also sees those of other owners. */
+async function findSchedule(
+  ask: Ask<'ListSnapshotSchedules'>,
+  isOperator: boolean,
+  { flags, args: [name] }: Input<typeof SNAPSHOT>,
+): Promise<Schedule | undefined> {
+  const owner = isOperator ? (flags.account ?? OPERATOR_OWNER) : undefined;
+  return (await listSchedules(ask)).find(({ Name, Owner }) => Name === name && Owner === (owner ?? Owner));
+}
+
+function comparisonOf({ flags }: Input<typeof SNAPSHOT>, before: Settings, after?: Settings): Comparison {
+  return {
+    subject: `the schedule ${before.Name}`,
+    before: valuesOf(before),
+    after: after === undefined ? {} : valuesOf(after),
+    command: ['snapshot', 'schedule', before.Name],
+    options: { '--account': flags.account },
+    notes: after === undefined ? [] : consequencesOf(before, after),
+  };
+}
+
+function valuesOf(one: Settings): Values {
+  const period = (seconds?: number): string | undefined =>
+    seconds === undefined ? undefined : periodText(seconds);
+  return {
+    ...(one.Buckets === undefined ? { '--all': true } : { '--bucket': [...new Set(one.Buckets)].sort() }),
+    '--every': period(one.IntervalSeconds),
+    '--keep': one.KeepCount,
+    '--keep-for': period(one.KeepSeconds),
+    '--lock': period(one.LockSeconds),
+  };
+}
+
+function consequencesOf(before: Settings, { Buckets: names, LockSeconds: lock }: Settings): string[] {
   const left = names && (before.Buckets?.filter((name) => !names.includes(name)) ?? ['the other buckets']);
-  const notes = [`This replaced the schedule ${before.Name}, which was: ${settingsOf(before)}.`];
+  const notes: string[] = [];
   if (left !== undefined && left.length > 0)
     notes.push(
       `It takes no more snapshots of ${left.join(', ')}. The existing ones stay until you remove them.`,
     );
-  if (before.LockSeconds !== undefined && after.LockSeconds === undefined)
+  if (before.LockSeconds !== undefined && lock === undefined)
     notes.push('It no longer locks its snapshots. To keep locking them, repeat the command with --lock.');
   return notes;
 }

@@ -1,5 +1,4 @@
-// `predastore du` shows the storage usage of buckets, and `predastore bucket quota` sets the quotas of
-// buckets and accounts.
+// `predastore du` shows the storage usage of buckets.
 
 import { bytesText } from '../../../base/core/amounts.ts';
 import { present } from '../../../base/core/assert.ts';
@@ -7,7 +6,6 @@ import { counted } from '../../../cluster/health/phrases.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
 import type { Environment } from '../../../net/client/index.ts';
-import type { BUCKET_QUOTA } from '../declarations/bucket.ts';
 import type { DU } from '../declarations/monitoring.ts';
 import type { Input } from '../input.ts';
 import { misuse, notFound, report } from '../command.ts';
@@ -18,8 +16,6 @@ import { classCapacityLines } from './class-capacity-text.ts';
 import { hasClusterLogin } from './cluster-access.ts';
 import { allPages, withCalls, type NodeCalls } from './node-calls.ts';
 import { pagesOf, withTenantCalls } from './tenant-calls.ts';
-import { largeCountIn } from '../values/numbers.ts';
-import { sizeIn } from '../values/sizes.ts';
 
 type Page = ReplyOf<'AdminUsage'>;
 type BucketUsage = Page['buckets'][number];
@@ -112,31 +108,6 @@ function explain(error: Error): never {
     'a node of an earlier release answered, which cannot count by class. Upgrade every node.',
     error,
   );
-}
-
-export function quota(input: Input<typeof BUCKET_QUOTA>): Promise<number> {
-  const { bucket, account, size, objects } = input.flags;
-  if ((bucket === undefined) === (account === undefined))
-    throw misuse('a quota needs either --bucket NAME or --account ACCOUNT');
-  const request = {
-    ...targetOf(input.flags),
-    ...(size !== undefined && { quota_bytes: sizeIn('--size', size) }),
-    ...(objects !== undefined && { quota_objects: largeCountIn('--objects', objects, { min: 0 }) }),
-  };
-  return withCalls(input, async (calls) => {
-    await calls.askAny('AdminSetQuota', request);
-    const owner = bucket === undefined ? `account ${account ?? ''}` : `bucket ${bucket}`;
-    report(input.flags, request, [`The ${owner} ${newQuotaText(request)}.`]);
-    return 0;
-  });
-}
-
-/** Names both limits, because the command also removes the one that was omitted. */
-function newQuotaText({ quota_bytes: bytes, quota_objects: objects }: Quota): string {
-  if (bytes === undefined && objects === undefined) return 'now has no quota';
-  const size = bytes === undefined ? 'any amount of data' : `at most ${bytesText(bytes)}`;
-  const count = objects === undefined ? 'any number of objects' : `at most ${counted(objects, 'object')}`;
-  return `may now hold ${size}, in ${count}`;
 }
 
 function targetOf({ bucket, account }: Input<typeof DU>['flags']): { bucket?: string; account?: string } {

@@ -12,6 +12,7 @@ import { CommandError, EXIT, misuse, notFound, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { tableLines } from '../table.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
+import { changeSetting, type Comparison } from './change-setting.ts';
 import { clientEndpointOf, clientSettingsOf, formatOf, FORMATS } from './client-settings.ts';
 import { allPages, withCalls, type NodeCalls } from './node-calls.ts';
 import { existingCaFile } from './public-endpoint.ts';
@@ -54,7 +55,11 @@ function add(input: Input<typeof USER>, named: Filter & { readonly name: string 
     };
     // First, so that a failure cannot lose the secret.
     const endpoint = await clientEndpointOf(access, calls);
-    const added = await calls.askAny('AdminAddUser', request);
+    const added = await changeSetting(input, {
+      read: async () => (update ? listUsers(calls, named) : undefined),
+      write: () => calls.askAny('AdminAddUser', request),
+      compare: (namesakes, reply) => comparisonOf(namesakes, reply.user),
+    });
     warnOfGrants(added, 'this user also has that access, even if it was meant for an earlier one');
     const { secret_access_key: secret } = added;
     if (secret === undefined) return reportWithoutSecret(flags, added);
@@ -78,6 +83,17 @@ function add(input: Input<typeof USER>, named: Filter & { readonly name: string 
     printMessage(...notes);
     return EXIT.ok;
   });
+}
+
+function comparisonOf(namesakes: readonly User[], { name, account, scope }: User): Comparison {
+  const before = namesakes.find((one) => one.account === account)?.scope;
+  return {
+    subject: `the user ${name}`,
+    before: { '--bucket': before?.buckets, '--read-only': before?.read_only },
+    after: { '--bucket': scope?.buckets, '--read-only': scope?.read_only },
+    command: ['user', 'add', name],
+    options: { '--update': true, '--account': account },
+  };
 }
 
 /** Empty without either flag, so that an update keeps what the user has. */

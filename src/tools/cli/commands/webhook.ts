@@ -8,15 +8,20 @@ import type { WEBHOOK } from '../declarations/webhook.ts';
 import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
 import { accountLabels } from './account-names.ts';
+import { changeSetting, fileValue, listValue, NONE, type Comparison, type Values } from './change-setting.ts';
 import { printOutcome, type NodeCalls, type Outcome } from './node-calls.ts';
 import { secretIn } from './secret-input.ts';
 import { reportLines, settingLines } from './webhook-text.ts';
 
 type Flags = Input<typeof WEBHOOK>['flags'];
+type Webhook = Omit<ReplyOf<'AdminSetWebhook'>, 'secret'>;
 type Settings = Omit<RequestOf<'AdminSetWebhook'>, 'name'>;
-type Action = (calls: NodeCalls, name: string, settings: Settings) => Promise<Outcome>;
-
-const NONE = 'none';
+type Action = (
+  calls: NodeCalls,
+  name: string,
+  settings: Settings,
+  input: Input<typeof WEBHOOK>,
+) => Promise<Outcome>;
 
 export async function webhook(input: Input<typeof WEBHOOK>): Promise<number> {
   const { flags, subcommand, args } = input;
@@ -24,7 +29,7 @@ export async function webhook(input: Input<typeof WEBHOOK>): Promise<number> {
   if (subcommand !== 'list' && !/^[A-Za-z0-9][\w-]{0,62}$/.test(name))
     throw misuse('a name has up to 63 letters, digits, - and _, and begins with a letter or digit');
   const settings = { ...plainSettingsIn(flags), ...(await fileSettingsIn(flags)) };
-  return printOutcome(input, (calls) => ACTIONS[subcommand](calls, name, settings));
+  return printOutcome(input, (calls) => ACTIONS[subcommand](calls, name, settings, input));
 }
 
 const ACTIONS: Readonly<Record<Input<typeof WEBHOOK>['subcommand'], Action>> = {
@@ -41,7 +46,15 @@ const ACTIONS: Readonly<Record<Input<typeof WEBHOOK>['subcommand'], Action>> = {
     if (url === undefined || accounts === undefined) throw misuse('webhook add needs --url and --account');
     return changed(await calls.askAny('AdminAddWebhook', { name, url, accounts, ...rest }));
   },
-  set: async (calls, name, settings) => changed(await calls.askAny('AdminSetWebhook', { name, ...settings })),
+  set: async (calls, name, settings, input) => {
+    const reply = await changeSetting(input, {
+      read: async () =>
+        (await calls.askAny('AdminListWebhooks', {})).webhooks.find((one) => one.name === name),
+      write: () => calls.askAny('AdminSetWebhook', { name, ...settings }),
+      compare: (before, after) => comparisonOf(before, after, input.flags),
+    });
+    return changed(reply);
+  },
   test: async (calls, name) => {
     const json = await calls.askAny('AdminTestWebhook', { name });
     const line = json.delivered
@@ -63,6 +76,29 @@ const ACTIONS: Readonly<Record<Input<typeof WEBHOOK>['subcommand'], Action>> = {
     return { json: { removed: name, discarded }, lines: [line] };
   },
 };
+
+function comparisonOf(before: Webhook, after: Webhook, flags: Flags): Comparison {
+  const hasNewSecret = flags['rotate-secret'] === true || flags['secret-file'] !== undefined;
+  const dropsSecrets = flags['drop-old-secrets'] === true && (before.secrets > 1 || hasNewSecret);
+  const note = 'Only the newest signing secret remains. To add an old one again, give its --secret-file.';
+  return {
+    subject: `the webhook ${before.name}`,
+    before: valuesOf(before),
+    after: valuesOf(after, flags),
+    command: ['webhook', 'set', before.name],
+    merges: true,
+    notes: dropsSecrets ? [note] : [],
+  };
+}
+
+function valuesOf(one: Webhook, given: Flags = {}): Values {
+  return {
+    '--url': one.url,
+    '--account': listValue(one.accounts),
+    '--token-file': fileValue(one.has_bearer_token, given['token-file']),
+    '--webhook-ca': fileValue(one.has_ca, given['webhook-ca']),
+  };
+}
 
 function changed(json: ReplyOf<'AdminAddWebhook'>): Outcome {
   const secret = json.secret === undefined ? [] : [`  secret    ${json.secret}  (shown only once)`];

@@ -1,6 +1,21 @@
 // Declares `predastore bucket` and its subcommands.
 
-import { JSON_OPTION, OPERATOR, OWN_KEY_OVERRIDES, STORE, TARGET_OPTIONS } from '../shared-options.ts';
+import { JSON_OPTION, OPERATOR, OWN_KEY_OVERRIDES, STORE } from '../shared-options.ts';
+
+const SHOW_OR_CLEAR = {
+  '--show': 'show the setting, and change nothing',
+  '--clear': 'remove the setting',
+  ...JSON_OPTION,
+} as const;
+
+/** `--bucket`, `--lift` and `--remove` are the spellings of released versions, which the help omits. */
+const BUCKET_SETTING = {
+  ...OPERATOR,
+  args: '[BUCKET] [CLUSTER]',
+  insteadOfArgument: ['bucket', 'account', 'cluster'],
+} as const;
+
+const TARGET = { '--bucket NAME': '', '--account ACCOUNT': 'select an account instead of a bucket' } as const;
 
 export const BUCKET = {
   summary: 'list, add, remove or configure buckets',
@@ -22,64 +37,65 @@ export const BUCKET_REMOVE = {
 } as const;
 
 export const BUCKET_QUOTA = {
-  ...OPERATOR,
-  summary: 'set or remove the storage quota of a bucket or an account',
+  ...BUCKET_SETTING,
+  summary: 'show, set or clear the storage quota of a bucket or an account',
   options: {
-    ...TARGET_OPTIONS,
+    ...TARGET,
     '--size SIZE': 'maximum size in bytes, or in MiB, GiB or TiB: 500M, 10G, 2T',
     '--objects N': 'maximum number of objects, including versions',
-    ...JSON_OPTION,
+    ...SHOW_OR_CLEAR,
   },
   rules: { once: ['bucket', 'account'] },
-  details:
-    'An omitted value is unlimited; omit both to remove the quota. A write over it gets 403 QuotaExceeded.',
+  details: `A new quota replaces the previous one, and an omitted value is unlimited. A write over it gets 403
+QuotaExceeded. With only BUCKET, the command shows the quota. With only --account, or only the --bucket NAME
+of earlier releases, it clears the quota; add --show to see it.`,
 } as const;
 
 export const BUCKET_RATE_LIMIT = {
-  ...OPERATOR,
-  summary: 'limit the requests and bytes per second of a bucket or an account',
+  ...BUCKET_SETTING,
+  summary: 'show, set or clear the rate limit of a bucket or an account',
   options: {
-    ...TARGET_OPTIONS,
+    ...TARGET,
     '--requests N': 'requests per second',
     '--bytes SIZE': 'bytes per second, in both directions together: 64K or more, also as 50M or 1G',
-    '--lift': 'remove the limit',
-    ...JSON_OPTION,
+    '--lift': '',
+    ...SHOW_OR_CLEAR,
   },
   rules: { once: ['bucket', 'account'] },
   details: `A limit applies to the whole cluster and replaces the previous one. An omitted rate is unlimited.
 A bucket's owner, all other accounts together, and anonymous callers each get the whole limit of the bucket.
 A copy, or the end of an upload, may exceed the limit if its client would otherwise time out.
 New transfers under the same limit are then rejected until the average rate is back within it.
-Without --requests, --bytes and --lift the command lists the limits.`,
+Without a rate or --clear, the command shows the limit, or all limits if it names no bucket or account.`,
 } as const;
 
 export const BUCKET_FAST_READS = {
-  ...OPERATOR,
-  summary: 'show, set or remove the options that shorten the reads of a bucket or of the cluster',
+  ...BUCKET_SETTING,
+  summary: 'show, set or clear the options that shorten the reads of a bucket or of the cluster',
   options: {
-    '--bucket NAME': 'the bucket; required unless --cluster is given',
-    '--cluster': 'all buckets, including future ones; takes only --leases, --lease-ms and --remove',
+    '--bucket NAME': '',
+    '--cluster': 'instead of BUCKET: all buckets, including future ones; only for --leases',
     '--leases': 'read all keys under a lease instead of asking a quorum; this assumes working clocks',
     '--write-once PATTERN...': 'read only these keys under a lease',
     '--full-copy PATTERN...': 'keys that are stored as full copies, which need more space',
     '--lease-ms N': 'the duration of a lease, 20 to 2000; default 100',
-    '--remove': 'remove all options',
+    '--remove': '',
     '--convert': 'then rewrite the stored objects to match --full-copy; Ctrl-C stops, a new run continues',
-    ...JSON_OPTION,
+    ...SHOW_OR_CLEAR,
   },
   rules: { once: ['bucket'] },
   details: `In a pattern, * is any run of characters and ? is one: '*/chunks/*'. The given options replace all
-earlier ones. With only --bucket or --cluster, the command shows them. Every node must run a release that
+earlier ones. With only BUCKET or --cluster, the command shows them. Every node must run a release that
 has them. Replacing or deleting a key with leases waits for all nodes, or 1.1 leases if one is silent.
-Without --convert, --full-copy and --remove affect only new objects.`,
+Without --convert, --full-copy and --clear affect only new objects.`,
 } as const;
 
 export const BUCKET_CLASS = {
   ...OPERATOR,
   args: 'BUCKET [NAME] [CLUSTER]',
-  summary: 'show or set the storage class of new objects that name none',
-  options: JSON_OPTION,
-  details: 'NAME is a class that `predastore class list` shows. STANDARD removes the default.',
+  summary: 'show, set or clear the storage class of new objects that name none',
+  options: SHOW_OR_CLEAR,
+  details: 'NAME is a class that `predastore class list` shows. Without one, the command shows the default.',
 } as const;
 
 export const BUCKET_FORK = {

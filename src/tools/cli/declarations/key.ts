@@ -8,7 +8,8 @@ const LIMITS = {
   '--read-write': 'the default; with key limit, lets a read-only key write',
   '--replication': 'the key may write replicas for another site',
   '--no-replication': 'undo --replication',
-  '--policy FILE': 'an IAM policy, instead of the five flags above; "none" removes the policy',
+  '--policy FILE':
+    'an IAM policy (a file, or the JSON itself), instead of the five flags above; "none" removes the policy',
   '--expires WHEN': '30d, 12h, 2027-01-31, or "never"',
 } as const;
 

@@ -6,7 +6,7 @@ const SETTINGS = {
   '--bucket NAME...': "its sessions may use this bucket or pattern; '*' means all",
   '--read-only': 'its sessions may only read',
   '--read-write': 'the default with --bucket; with role set, lets a read-only role write',
-  '--policy FILE': 'an IAM policy, instead of the three flags above',
+  '--policy FILE': 'an IAM policy (a file, or the JSON itself), instead of the three flags above',
   '--trust-key ID...': 'this access key may assume the role',
   '--trust-role NAME...': 'sessions of this role (a name or an ARN) may assume it, if its policy allows that',
   '--trust-account ACCOUNT...': 'callers of this account may assume it, if their own policy allows that',
@@ -14,7 +14,8 @@ const SETTINGS = {
   '--provider ISSUER': 'an OIDC provider of the account; needs --subject or --group',
   '--subject SUB...': 'tokens with this subject may assume the role; * is a wildcard',
   '--group NAME...': 'tokens with this group may also assume it',
-  '--trust-policy FILE': 'a trust policy as at AWS, instead of the seven flags above',
+  '--trust-policy FILE':
+    'a trust policy as at AWS (a file, or the JSON itself), instead of the seven flags above',
   '--max-session TIME': 'the longest session, from 1h (the default) to 12h, or in minutes such as 90m',
   '--max-key-age TIME': 'how long a key lasts that a session creates, from 1h to 365d; default: 30d',
   '--description TEXT': 'a description',

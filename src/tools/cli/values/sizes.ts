@@ -12,6 +12,7 @@ import { isWithin, powerOf, type Range } from './numbers.ts';
 const SIZE = /^(\d*\.?\d+) ?(?:([KMGTP])(i|iB|B)?|(B|bytes?))?$/i;
 const BITS = /[KMGTP]i?b$|(bits?|bps)$/;
 const PER_SECOND = /\/s$/;
+const UNITS = ['B', 'K', 'M', 'G', 'T', 'P'];
 
 export function sizeIn(name: string, text: string): number {
   const bytes = Math.floor(bytesIn(name, text, text, 1));
@@ -37,6 +38,12 @@ export function mibPerSecondIn(name: string, text: string, range: Required<Range
   const mib = bytesIn(name, text, text.replace(PER_SECOND, ''), MIB) / MIB;
   if (isWithin(mib, range)) return mib;
   throw misuse(`${name} must be from ${range.min} to ${range.max} MiB per second, not "${text}".`);
+}
+
+/** The exact size as the value of an option: `10M`. */
+export function sizeText(bytes: number): string {
+  const power = bytes === 0 ? 0 : UNITS.findLastIndex((_unit, at) => bytes % 1024 ** at === 0);
+  return `${bytes / 1024 ** power}${UNITS[power] ?? ''}`;
 }
 
 /** `size` is the part of `text` that holds the size, and `bareUnit` the bytes that 1 without a unit means. */

@@ -23,7 +23,7 @@ test('rs set repeats its change and its report while the node is unavailable', a
   const fixture = new BusFixture(nats.urls);
   const actions = [];
   const answer = async ({ parameters }) => {
-    if (actions.push(parameters.action ?? 'report') % 2 === 1) throw new S3Error('ServiceUnavailable');
+    if ([2, 4].includes(actions.push(parameters.action ?? 'report'))) throw new S3Error('ServiceUnavailable');
     return { result: REPLY };
   };
   try {
@@ -35,7 +35,7 @@ test('rs set repeats its change and its report while the node is unavailable', a
       jest.spyOn(stream, 'write').mockReturnValue(true),
     );
     expect(await rs({ subcommand: 'set', args: ['2+1'], flags: { nats: nats.urls[0] } })).toBe(0);
-    expect(actions).toEqual(['set', 'set', 'report', 'report']);
+    expect(actions).toEqual(['report', 'set', 'set', 'report', 'report']);
     expect(messages.mock.calls.join('')).toContain('Waiting for the nodes to answer.');
     expect(printed.mock.calls.join('')).toContain('New objects use RS 2+1');
   } finally {
