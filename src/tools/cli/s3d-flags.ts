@@ -19,7 +19,7 @@ import { SETUP_VARIABLES } from './container/variable-names.ts';
 import { columns, commandList } from './help.ts';
 import { checkOptions } from './option-rules.ts';
 
-const S3D_OPTIONS = {
+export const S3D_OPTIONS = {
   '--config FILE': 'cluster configuration (TOML)',
   '--config-dir DIR':
     'without --config: run the node that `predastore init` or `join`\nhas set up in DIR; default /etc/predastore',

@@ -61,12 +61,11 @@ export async function recover(input: Input<typeof RECOVER>): Promise<number> {
   const mode = { isDryRun: flags.apply !== true };
   if (view !== undefined) say(JSON.stringify(await inspectView(view, createLogger('warn', {}), mode)));
   else if (disk !== undefined) say(JSON.stringify(await checkIndex(disk)));
-  else await recoverNodes(await localNodes(input), flags);
+  else await recoverNodes(optionsOf(flags), await localNodes(input), flags);
   return EXIT.ok;
 }
 
-async function recoverNodes(nodes: readonly NodeSettings[], flags: Flags): Promise<void> {
-  const options = optionsOf(flags);
+async function recoverNodes(options: RecoverOptions, nodes: readonly NodeSettings[], flags: Flags): Promise<void> {
   const applied = flags.apply === true;
   if (nodes.length > 1 && (options.disks.length > 0 || options.replacesView))
     throw misuse('--disk and --replace-view apply to one node. Name it with --node.');

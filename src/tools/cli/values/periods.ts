@@ -34,11 +34,11 @@ export function periodOrNothingIn(name: string, text: string, range: Range): num
   const parts = [...text.matchAll(PART)];
   if (text === '' || parts.map(([part]) => part).join('') !== text) return undefined;
   let exact = 0;
-  for (const [, count, unit = ''] of parts) {
+  for (const [part, count, unit = ''] of parts) {
     const calendar = CALENDAR_UNITS.find(({ typed }) => typed.test(unit));
     if (calendar !== undefined)
       throw misuse(
-        `${name} does not take months or years, because their length varies. Write days: ${count}${unit} is about ${Math.round(Number(count) * calendar.days)}d. Minutes are written as min.`,
+        `${name} does not take "${text}", because months and years vary in length. Write days: ${part.trim()} is about ${Math.round(Number(count) * calendar.days)}d. Minutes are written as min.`,
       );
     exact += Number(count) * ([WEEK, ...UNITS].find(({ typed }) => typed.test(unit))?.seconds ?? NaN);
   }
