@@ -41,7 +41,7 @@ export const BUCKET_QUOTA = {
   summary: 'show, set or clear the storage quota of a bucket or an account',
   options: {
     ...TARGET,
-    '--size SIZE': 'maximum size in bytes, or in MiB, GiB or TiB: 500M, 10G, 2T',
+    '--size SIZE': 'maximum size in bytes, or as 500M, 10GiB or 1.5T; GB is a power of 1000',
     '--objects N': 'maximum number of objects, including versions',
     ...SHOW_OR_CLEAR,
   },

@@ -10,7 +10,7 @@ const LIMITS = {
   '--no-replication': 'undo --replication',
   '--policy FILE':
     'an IAM policy (a file, or the JSON itself), instead of the five flags above; "none" removes the policy',
-  '--expires WHEN': '30d, 12h, 2027-01-31, or "never"',
+  '--expires WHEN': '30d, 12h, 2027-01-31 (UTC), 2027-01-31T18:00+02:00, or "never"',
 } as const;
 
 /** Released versions took these with `list` and `show`, which change nothing. */

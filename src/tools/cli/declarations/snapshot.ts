@@ -59,7 +59,7 @@ export const SNAPSHOT = {
     ...JSON_OPTION,
   },
   rules: { overrides: OWN_KEY_OVERRIDES },
-  details: `SNAPSHOT is a number or a name. A PERIOD is written as 15m, 12h or 30d.
+  details: `SNAPSHOT is a number or a name. A PERIOD is written as 15m (minutes), 12h, 30d or 2w.
 NO ONE CAN SHORTEN OR REMOVE A LOCK, not even an operator.
 For --own, set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_CA_BUNDLE; or
 NATS_URL and the variables of the object commands.`,

@@ -65,7 +65,11 @@ export async function recover(input: Input<typeof RECOVER>): Promise<number> {
   return EXIT.ok;
 }
 
-async function recoverNodes(options: RecoverOptions, nodes: readonly NodeSettings[], flags: Flags): Promise<void> {
+async function recoverNodes(
+  options: RecoverOptions,
+  nodes: readonly NodeSettings[],
+  flags: Flags,
+): Promise<void> {
   const applied = flags.apply === true;
   if (nodes.length > 1 && (options.disks.length > 0 || options.replacesView))
     throw misuse('--disk and --replace-view apply to one node. Name it with --node.');

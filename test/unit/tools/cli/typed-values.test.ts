@@ -104,7 +104,12 @@ const USES = [
   ['bucket quota --size', 'size', 'bucket quota --bucket photos --size ?', 'quota_bytes'],
   ['bucket quota --objects', 'largeCount', 'bucket quota --bucket photos --objects ?', 'quota_objects'],
   ['bucket rate-limit --bytes', 'size', 'bucket rate-limit --bucket photos --bytes ?', 'bytes_per_second'],
-  ['bucket rate-limit --requests', 'largeCount', 'bucket rate-limit --bucket photos --requests ?', 'requests_per_second'],
+  [
+    'bucket rate-limit --requests',
+    'largeCount',
+    'bucket rate-limit --bucket photos --requests ?',
+    'requests_per_second',
+  ],
   ['bucket fast-reads --lease-ms', 'count', 'bucket fast-reads --cluster --leases --lease-ms ?', 'lease_ms'],
   ['snapshot add --lock', 'period', 'snapshot add --all --lock ?', 'LockedUntil', after],
   ['snapshot lock UNTIL', 'time', 'snapshot lock 1 ?', 'LockedUntil'],
@@ -127,7 +132,11 @@ const USES = [
       [`node ${verb} ID`, 'node', `node ${verb} ? --weight 1`],
     ];
   }),
-  ...['retire', 'replace', 'drain', 'remove', 'accept'].map((verb) => [`node ${verb} ID`, 'node', `node ${verb} ?`]),
+  ...['retire', 'replace', 'drain', 'remove', 'accept'].map((verb) => [
+    `node ${verb} ID`,
+    'node',
+    `node ${verb} ?`,
+  ]),
   ['metadata add ID[,ID]', 'node', 'metadata add ?', 'node'],
   ['metadata remove ID', 'node', 'metadata remove ?', 'node'],
   ['metadata move FROM', 'node', 'metadata move ? 1', 'node'],
@@ -145,7 +154,13 @@ const USES = [
   ['rs set --limit', 'mibRate', 'rs set 4+2 --limit ?', 'limit_mib_per_second'],
   ['rs limit MIB', 'mibRate', 'rs limit ?', 'limit_mib_per_second'],
   ['class set --code', 'code', 'class set STANDARD_IA --kind hdd --code ?', 'data_shards'],
-  ['class set --copies', 'count', 'class set STANDARD_IA --kind hdd --copies ?', 'parity_shards', (n) => n - 1],
+  [
+    'class set --copies',
+    'count',
+    'class set STANDARD_IA --kind hdd --copies ?',
+    'parity_shards',
+    (n) => n - 1,
+  ],
   ['kms remove --days', 'count', 'kms remove alias/old --days ?', 'days'],
   ['replication list --limit', 'count', 'replication list --limit ?'],
   ['import --parallel', 'count', 'import --from https://site.invalid --parallel ? --config /missing/s3.toml'],
@@ -173,14 +188,21 @@ const NOT_RUN = {
 function declaredValues() {
   const s3d = { options: S3D_OPTIONS, subcommands: S3D_COMMANDS };
   return Object.entries({ ...COMMANDS, s3d }).flatMap(([name, command]) => {
-    const subcommands = Object.entries(command.subcommands ?? {}).map(([word, one]) => [`${name} ${word}`, one]);
-    return [[name, command], [name, command.shared ?? {}], ...subcommands].flatMap(([path, { options = {}, args }]) => [
-      ...Object.keys(options)
-        .map(syntaxOf)
-        .filter(({ value }) => value !== undefined)
-        .map((option) => [`${path} --${option.name}`, option.value.replace(/\.\.\.$/, '')]),
-      ...(args?.split(' ') ?? []).map((arg) => arg.replace(/^\[(.*)\]$/, '$1')).map((arg) => [`${path} ${arg}`, arg]),
+    const subcommands = Object.entries(command.subcommands ?? {}).map(([word, one]) => [
+      `${name} ${word}`,
+      one,
     ]);
+    return [[name, command], [name, command.shared ?? {}], ...subcommands].flatMap(
+      ([path, { options = {}, args }]) => [
+        ...Object.keys(options)
+          .map(syntaxOf)
+          .filter(({ value }) => value !== undefined)
+          .map((option) => [`${path} --${option.name}`, option.value.replace(/\.\.\.$/, '')]),
+        ...(args?.split(' ') ?? [])
+          .map((arg) => arg.replace(/^\[(.*)\]$/, '$1'))
+          .map((arg) => [`${path} ${arg}`, arg]),
+      ],
+    );
   });
 }
 
@@ -205,16 +227,22 @@ async function run(words, replyTo) {
   };
   const spies = [
     jest.spyOn(NodeCalls, 'connect').mockResolvedValue(calls),
-    ...['assess', 'look', 'lookBack'].map((name) => jest.spyOn(ClusterWatcher.prototype, name).mockRejectedValue(STOP)),
+    ...['assess', 'look', 'lookBack'].map((name) =>
+      jest.spyOn(ClusterWatcher.prototype, name).mockRejectedValue(STOP),
+    ),
     jest.spyOn(process, 'once').mockReturnValue(process),
     ...[process.stdout, process.stderr].map((stream) =>
       jest.spyOn(stream, 'write').mockImplementation((text) => printed.push(text) > 0),
     ),
   ];
   const options = COMMANDS[words[0]]?.shared?.options ?? {};
-  const access = '--nats URL[,URL]' in options && words[0] !== 'import' ? ['--nats', NATS, '--nkey', 'unused'] : [];
+  const access =
+    '--nats URL[,URL]' in options && words[0] !== 'import' ? ['--nats', NATS, '--nkey', 'unused'] : [];
   const context = { environment: {}, output: () => ({ log: (line) => printed.push(`${line}\n`) }) };
-  const running = words[0] === 's3d' ? waitSafeToStop({}, { timeout: words[1] }) : runCommand([...words, ...access], context);
+  const running =
+    words[0] === 's3d'
+      ? waitSafeToStop({}, { timeout: words[1] })
+      : runCommand([...words, ...access], context);
   const error = await running.then(
     () => undefined,
     (thrown) => thrown,
@@ -228,11 +256,15 @@ async function outcomeOf(line, text, member) {
   let sent;
   const words = line.split(' ').map((word) => (word === '?' ? text : word));
   const { error, printed } = await run(words, (name, request) => {
-    sent ??= [request, ...Object.values(request)].map((part) => part?.[member]).find((one) => one !== undefined);
+    sent ??= [request, ...Object.values(request)]
+      .map((part) => part?.[member])
+      .find((one) => one !== undefined);
     if (sent !== undefined || member === undefined) throw STOP;
     return { ...EMPTY_LISTS, ListSnapshotSchedules: { Schedules: [] } };
   });
-  const isRefused = error?.code === 'invalid-config' && [`"${text}"`, ` ${text} `].some((quoted) => error.message.includes(quoted));
+  const isRefused =
+    error?.code === 'invalid-config' &&
+    [`"${text}"`, ` ${text || 'empty'} `].some((quoted) => error.message.includes(quoted));
   return { sent, isRefused, message: error?.message ?? printed };
 }
 
@@ -244,7 +276,13 @@ test('every value has a known placeholder, and every parsed one is in the table'
   expect([...new Set(parsed.map(([use]) => use))].sort()).toEqual(listed.sort());
 });
 
-const rows = USES.map(([use, kind, line, member, convert = (value) => value]) => ({ use, kind, line, member, convert }));
+const rows = USES.map(([use, kind, line, member, convert = (value) => value]) => ({
+  use,
+  kind,
+  line,
+  member,
+  convert,
+}));
 describe.each(rows)('$use', ({ kind, line, member, convert }) => {
   test(`takes every ${kind}`, async () => {
     for (const [text, value] of Object.entries(KINDS[kind].takes))
@@ -257,7 +295,9 @@ describe.each(rows)('$use', ({ kind, line, member, convert }) => {
   });
 
   test('refuses the rest as a usage error that quotes it', async () => {
-    for (const text of KINDS[kind].refuses.filter((one) => !(line.startsWith('metadata add') && one.includes(',')))) {
+    for (const text of KINDS[kind].refuses.filter(
+      (one) => !(line.startsWith('metadata add') && one.includes(',')),
+    )) {
       const { sent, isRefused, message } = await outcomeOf(line, text, member);
       expect({ text, sent, isRefused, message }).toEqual({ text, sent: undefined, isRefused: true, message });
     }
@@ -279,8 +319,14 @@ describe('the output says what a value means', () => {
   });
 
   test.each([
-    [`${SCHEDULE} --every 1d --keep-for 6m`, /every 1 day, keep for 6 minutes\n.*--keep-for is 6 minutes, less than/],
-    [`${SCHEDULE} --every 1d --keep 3 --lock 1m`, /lock for 1 minute\n.*--lock is 1 minute, less than the interval/],
+    [
+      `${SCHEDULE} --every 1d --keep-for 6m`,
+      /every 1 day, keep for 6 minutes\n.*--keep-for is 6 minutes, less than/,
+    ],
+    [
+      `${SCHEDULE} --every 1d --keep 3 --lock 1m`,
+      /lock for 1 minute\n.*--lock is 1 minute, less than the interval/,
+    ],
     [`${SCHEDULE} --every 1d --keep-for 2w --lock 1d`, /^[^\n]*keep for 14 days, lock for 1 day\n$/],
     [`${SCHEDULE} --every 1d --keep-for 6months`, /6months is about 180d/],
     ['snapshot add --all --lock 6m', /The lock ends on 2027-01-05 12:06:00 UTC, in 6 minutes/],
@@ -299,13 +345,17 @@ describe('the output says what a value means', () => {
   });
 });
 
-test.each([1, 59, 90 * MINUTE, DAY + 1, 365 * DAY])('a printed period of %d s can be typed again', (seconds) => {
-  const printed = [periodText(seconds), periodWords(seconds)];
-  expect(printed.map((text) => periodIn('--every', text))).toEqual([seconds, seconds]);
-});
+test.each([1, 59, 90 * MINUTE, DAY + 1, 365 * DAY])(
+  'a printed period of %d s can be typed again',
+  (seconds) => {
+    const printed = [periodText(seconds), periodWords(seconds)];
+    expect(printed.map((text) => periodIn('--every', text))).toEqual([seconds, seconds]);
+  },
+);
 
 /** The files that read numbers and dates which programs have written. */
-const READS_PROGRAMS = /^(values\/|store\/import\/(?!import-options)|json-output\.ts|store\/ls\.ts)/;
+const READS_PROGRAMS =
+  /^(values\/|store\/import\/(?!import-options)|json-output\.ts|store\/ls\.ts|commands\/policy-file\.ts)/;
 const OWN_PARSER =
   /Date\.parse\(|parse(Int|Float)\(|map\(Number\)|new Date\((text|flags|args|input)\b|Number\(((?!is|has)\w+|(input\.)?(flags|args)\b[^)=!]*)( \?\? [^)]*)?\)/;
 
