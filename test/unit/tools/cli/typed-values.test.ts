@@ -209,7 +209,15 @@ function declaredValues() {
 /** The calls are replaced, so nothing connects to this address. */
 const NATS = 'nats://127.0.0.1:1';
 const STOP = new Error('the test has seen enough');
-const EMPTY_LISTS = { accounts: [], buckets: [], limits: [], names: [], roles: [], next: '' };
+const KEY = { access_key_id: 'AKIA', account: '000000000001', name: '', expires: '' };
+/** Answers whatever a command reads before its change. */
+const LISTS = {
+  ...{ accounts: [], classes: [], limits: [], names: [], roles: [], sites: [] },
+  buckets: [{ bucket: 'photos' }],
+  keys: [KEY],
+  next: '',
+  ListSnapshotSchedules: { Schedules: [] },
+};
 
 beforeEach(() => jest.spyOn(systemClock, 'nowMs').mockReturnValue(Date.parse(NOW)));
 afterEach(() => jest.restoreAllMocks());
@@ -260,7 +268,7 @@ async function outcomeOf(line, text, member) {
       .map((part) => part?.[member])
       .find((one) => one !== undefined);
     if (sent !== undefined || member === undefined) throw STOP;
-    return { ...EMPTY_LISTS, ListSnapshotSchedules: { Schedules: [] } };
+    return LISTS;
   });
   const isRefused =
     error?.code === 'invalid-config' &&
@@ -306,14 +314,13 @@ describe.each(rows)('$use', ({ kind, line, member, convert }) => {
 
 describe('the output says what a value means', () => {
   const ROLE = { arn: 'arn', description: '', warnings: [], max_session_seconds: HOUR };
-  const KEY = { access_key_id: 'AKIA', account: '000000000001', name: '' };
   const SNAPSHOT = { Number: 1, Buckets: [], BucketCount: 0 };
   const echo = (_name, request) => ({
-    ...EMPTY_LISTS,
+    ...LISTS,
     ...ROLE,
     ...KEY,
     ...request,
-    ListSnapshotSchedules: { Schedules: [] },
+    ListSnapshotSchedules: LISTS.ListSnapshotSchedules,
     CreateSnapshot: { ...SNAPSHOT, ...request.CreateSnapshot },
     LockSnapshot: { ...SNAPSHOT, ...request.LockSnapshot },
   });
