@@ -30,7 +30,10 @@ export function checkOptions(called: string, command: Command, parsed: ParsedOpt
   const declared = parts.flatMap((part) => namesOf(part.options));
   const ignored = Object.keys(flags).filter((name) => listed('ignores').includes(name));
   const used = Object.keys(flags).filter((name) => !ignored.includes(name));
-  const given = [...used, ...argumentNames(own, command).slice(0, args.length)];
+  const given = [
+    ...used.filter((name) => flags[name] !== ''),
+    ...argumentNames(own, command).slice(0, args.length),
+  ];
   const [problem] = [
     ...used.filter((name) => !declared.includes(name)).map((name) => misplaced(called, command, name)),
     ...used

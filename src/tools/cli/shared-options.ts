@@ -39,6 +39,7 @@ export const STORE = {
     // An empty value overrides the variable.
     mayBeEmpty: ['nkey', 'creds', 'ca', 'inbox-prefix'],
     ignores: ['quic'],
+    overrides: { nkey: ['creds'] },
   },
 } as const;
 

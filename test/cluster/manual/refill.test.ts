@@ -180,7 +180,8 @@ test('names the listed versions that cannot be sent', async () => {
   expect(stderr).toContain('Queued 0 versions for edge; 63 cannot be sent.');
   for (const text of ['', 'null', '{}', '{"objects": [{}]}']) expect((await send(text)).code).toBe(2);
   expect((await send(JSON.stringify({ objects: [entry] }), '--dry-run')).code).toBe(2);
-  expect((await send('{"objects": []}', '--site', 'nowhere')).code).toBe(3);
+  const elsewhere = ['predastore', ...REFILL.with(-1, 'nowhere'), '--lost', '-'];
+  expect((await centre.run(elsewhere, '{"objects": []}')).code).toBe(3);
   await caughtUp();
   expect(await read('photos', 'erased')).toBe('NoSuchKey');
 });

@@ -30,7 +30,7 @@ versions are still copied, and an outdated policy or lifecycle rule still fails`
   },
   rules: {
     needs: { 'root-user': ['iam'], 'dry-run': ['iam'] },
-    once: ['from', 'iam', 'accounts'],
+    once: ['accounts'],
     mayBeEmpty: ['accounts'],
   },
   details: `It copies bucket settings, versions, delete markers, locks, tags, metadata, times and ETags, and then

@@ -124,7 +124,7 @@ describe('the commands on the store', () => {
     expect((await run('rm', ['--version-id', two, 'photos/cat'])).code).toBe(0);
     expect((await run('rm', ['--version-id', two, 'photos/cat'])).code).toBe(3);
     expect((await run('get', ['photos/cat', '-'])).out).toBe('one');
-    await expect(run('rm', ['-r', '--version-id', two, 'photos/'])).rejects.toThrow('one object');
+    await expect(run('rm', ['-r', '--version-id', two, 'photos/'])).rejects.toThrow('cannot be combined');
     await expect(run('rm', ['--versions', 'photos/cat'])).rejects.toThrow('--versions needs --recursive');
 
     await store('three');
