@@ -106,6 +106,11 @@ export class IamIdentities implements CredentialSource, IdentitySource {
     return (await this.#sources.accounts.read(accountId))?.status === 'TERMINATING';
   }
 
+  /** Whether Spinifex has a record of the account, even one that cannot be read. */
+  async hasAccount(accountId: string): Promise<boolean> {
+    return (await this.#sources.accounts.bucket.read(accountId)) !== undefined;
+  }
+
   #caches(): readonly Pick<RecordCache<unknown>, 'live' | 'follow'>[] {
     return [this.#accessKeys, this.#users, this.#groups, this.#roles, this.#policies, this.#accounts];
   }

@@ -67,7 +67,7 @@ export const adminRecovery = operation('AdminRecovery', {
       object({
         kind: text(
           64,
-          '`backup`, `buckets`, `originals`, `original-versions`, `unrestored`, `guessed`, `disabled-keys`, `unreferenced`, `held-disk`, `expiry`, `expiring`, `rules`, `snapshots`, `keys`, `replication`, `webhooks`, `disclosures` or `locking-schedules`.',
+          '`backup`, `buckets`, `originals`, `original-versions`, `unrestored`, `guessed`, `disabled-keys`, `unreferenced`, `held-disk`, `expiry`, `expiring`, `rules`, `snapshots`, `keys`, `replication`, `webhooks`, `disclosures`, `removed-accounts`, `viperblock` or `locking-schedules`.',
         ),
         count: counter('How many there are.'),
         names: list(20, text(2048), 'The first of them.'),

@@ -14,6 +14,7 @@ import type { Finding } from './finding.ts';
 import { nodeFindings, readReport } from './node-findings.ts';
 import { outboundFindings } from './outbound-findings.ts';
 import { disabledKeys } from './pending-key-deletions.ts';
+import { findRemovedAccounts } from './removed-accounts.ts';
 import { ReopenedUploads } from './reopened-uploads.ts';
 import { findViperblockVolumes } from './viperblock-volumes.ts';
 
@@ -36,6 +37,7 @@ export function startRecovery(node: FeatureContext, { clock, logger }: Runtime) 
       ...(await expiringFinding(sources, recovery)),
       ...(await outboundFindings(node)),
       ...(await findViperblockVolumes(node)),
+      ...(await findRemovedAccounts(node)),
     ];
   };
   const searches = { deletions, node: () => nodeFindings(sources) };

@@ -21,10 +21,11 @@ const NAMES_SHOWN = 20;
 /** Everything that shards do not record. docs/reference/recovered-data.md has the same list. */
 const LOST_CHANGES = [
   'objects: copies, renames, deletions, delete markers, restores and empty objects',
+  'uploads of any kind, if disks were restored from an archive or a snapshot',
   'properties of objects: tags, ACLs, locks, legal holds, storage classes and encryption keys',
   'buckets: new and deleted ones, forks, versioning, policies, lifecycle rules and all other settings',
   'snapshots: new and deleted ones, their locks and their schedules',
-  'access: access keys, users, roles, identity providers and their policies, also their removal',
+  'access: accounts, access keys, join tokens, users, roles, identity providers and their policies, also their removal',
   'the cluster: KMS keys, quotas, rate limits, webhooks, sites, settings, weights and failure domains',
 ];
 
@@ -69,6 +70,10 @@ const SECTIONS: Readonly<Record<string, readonly [string, string]>> = {
   'disabled-keys': [
     'KMS keys that the recovery has disabled',
     'Run "predastore kms enable" or "predastore kms remove" for each.',
+  ],
+  'removed-accounts': [
+    'Buckets of accounts that Spinifex does not have',
+    'Spinifex does not remove an account twice. Empty and delete these buckets with the system key, and remove their snapshots.',
   ],
   'held-disk': ['Held disks', `${HOLD_REMEDY}.`],
   unreferenced: [

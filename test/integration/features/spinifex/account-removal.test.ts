@@ -332,3 +332,12 @@ describe('nothing is bypassed or deleted', () => {
       await expectUntouched(caller(asked));
   });
 });
+
+test('the system key can delete a bucket that a recovery has brought back for a removed account', async () => {
+  const one = tenant();
+  const Bucket = await one.bucket('returned');
+  await one.policy(Bucket, 'Deny', 's3:*');
+  states.delete(one.account);
+  await system('DeleteBucketPolicy', { Bucket });
+  expect(await removeAccount(one.account)).toEqual(['ok']);
+});
