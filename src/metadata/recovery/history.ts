@@ -8,6 +8,7 @@
 //   H4. Nothing is written below cluster version 6. view/history-notes.ts then answers from the succession
 //       record, which changes only if the stream is replaced.
 
+import { DAY_MS } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import { parsed } from '../../contracts/stored-fields.ts';
@@ -40,15 +41,25 @@ export async function beginHistory(
 ): Promise<void> {
   if (clusterVersion < VERSION_6) return;
   const last = await log.last(HISTORY_SUBJECT);
+  // Another node has recorded the same recovery since this one read the position.
+  if (last !== undefined && last.sequence > upTo) return;
   const earlierMs = Math.max(
     parsed(historyFields, last?.payload)?.sinceMs ?? 0,
     view.decoded.history?.sinceMs ?? 0,
   );
-  const sinceMs = Math.max(Math.floor(clock.nowMs()), earlierMs + 1);
-  // After a conflict, an earlier attempt or another node has recorded the same recovery.
+  const sinceMs = startAfter(earlierMs, Math.floor(clock.nowMs()));
+  // A conflict also means that another node has recorded it.
   await log.commit({
     subject: HISTORY_SUBJECT,
     record: encodeJson({ v: 1, id: random.bytes(ID_BYTES).toString('hex'), sinceMs, upTo, earlierMs }),
     expected: last === undefined || expected === 'absent' ? 'absent' : { revision: last.sequence },
   });
+}
+
+/**
+ * Sequencers and snapshot numbers continue from the result, so it must leave room for those that were lost.
+ * If a clock is or was wrong, the size of its error serves as that room, up to a day.
+ */
+function startAfter(earlierMs: number, nowMs: number): number {
+  return nowMs > earlierMs ? nowMs : earlierMs + Math.min(DAY_MS, earlierMs - nowMs + 1);
 }

@@ -12,6 +12,8 @@ import type { History } from '../records/kinds.ts';
 
 const EPOCH_MS = Date.UTC(2025, 0, 1);
 const MS_PER_NUMBER = 500;
+/** How many numbers lost snapshots are assumed to have had, if the time cannot tell. */
+export const SKIPPED_NUMBERS = 100_000;
 /** A clock that is decades ahead must not use up all numbers. */
 const FLOOR_MAX = SNAPSHOT_NUMBER_MAX - 2 ** 27;
 /** If a number is further ahead, a clock is or was wrong, and waiting would only stop all snapshots. */
@@ -19,7 +21,8 @@ const WAIT_MAX_MS = 5_000;
 
 /** The highest number that any history may have used by that time. */
 export function numberFloorAt(timeMs: number): number {
-  return Math.min(FLOOR_MAX, Math.max(0, Math.floor((timeMs - EPOCH_MS) / MS_PER_NUMBER)));
+  if (timeMs < EPOCH_MS) return SKIPPED_NUMBERS;
+  return Math.min(FLOOR_MAX, Math.floor((timeMs - EPOCH_MS) / MS_PER_NUMBER));
 }
 
 /** `last` is the highest number that the metadata knows. The new one may be used after `waitMs`. */

@@ -12,7 +12,7 @@ import { SNAPSHOT_NUMBER_MAX, snapshotBucketName } from '../../contracts/snapsho
 import { LOST_MARK } from '../../metadata/rows/retained-rows.ts';
 import { decodeCounter, encodeCounter, encodeSnapshot } from '../../metadata/records/snapshot-codec.ts';
 import { liveNumbers, retainedAt } from '../../metadata/snapshots/snapshot-lookup.ts';
-import { numberFloorAt } from '../../metadata/snapshots/snapshot-numbers.ts';
+import { numberFloorAt, SKIPPED_NUMBERS } from '../../metadata/snapshots/snapshot-numbers.ts';
 import {
   parseSubject,
   retainedSubject,
@@ -22,12 +22,6 @@ import {
 import type { View } from '../../metadata/view/view.ts';
 import type { ViewFiller } from './view-filler.ts';
 import type { ObjectAddress } from '../../metadata/tables/object-table.ts';
-
-/**
- * Below cluster version 6, a node of an earlier release may take the next snapshot. It knows nothing of
- * snapshot-numbers.ts, so the counter skips this many numbers, which lost snapshots may have had.
- */
-const SKIPPED_NUMBERS = 100_000;
 
 export interface SnapshotsReport {
   readonly restored: number;
@@ -69,6 +63,7 @@ export class SnapshotLoader {
         await this.markLost({ bucketId, number, key });
     }
     const last = this.#lastNumber();
+    // A node of an earlier release may take the next snapshot, and it does not derive numbers from the time.
     if (last !== undefined && this.#view.decoded.clusterVersion < VERSION_6)
       await this.#setCounter(last + SKIPPED_NUMBERS);
     await this.#filler.flush();

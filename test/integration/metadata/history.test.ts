@@ -104,7 +104,7 @@ test('a restore that is interrupted after its notes counts as no stream, and is 
 test('the time of a history exceeds that of the last one, which a wrong clock has dated', async () => {
   const sinceMs = Date.now() + 1e10;
   await store(HISTORY_SUBJECT, { id: 'earlier', sinceMs, upTo: 1 });
-  expect(await restore()).toMatchObject({ sinceMs: sinceMs + 1, earlierMs: sinceMs });
+  expect(await restore()).toMatchObject({ sinceMs: sinceMs + 86_400_000, earlierMs: sinceMs });
 });
 
 test('snapshot numbers continue from the time of a change of history', async () => {
