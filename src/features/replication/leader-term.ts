@@ -199,6 +199,8 @@ export class LeaderTerm {
     // In this order, a verification covers every rule and site that was added before it was requested.
     const { verifyRequest, verifications, progress } = await controls.read();
     const all = await buckets.list();
+    // A later release may be meant for rules that this list does not have yet.
+    const wasHeld = new Set(all.map(({ record }) => record.id).filter((id) => this.#isHeld(id)));
     // The list has passed the barrier that this needs.
     const isPaused = await controls.isPaused();
     const current = await sites.refresh();
@@ -215,7 +217,7 @@ export class LeaderTerm {
     const lastRequest = this.#verifyRequest;
     this.#isPaused = isPaused;
     this.#verifyRequest = verifyRequest;
-    this.#updateBuckets(replicated);
+    this.#updateBuckets(replicated, wasHeld);
     this.#hasBuckets = true;
     // Only now, so that a changed bucket is not verified twice for a new request.
     this.#verifications = verifications;
@@ -254,7 +256,10 @@ export class LeaderTerm {
     return feed;
   }
 
-  #updateBuckets(replicated: readonly { readonly record: BucketRecord; readonly revision: number }[]): void {
+  #updateBuckets(
+    replicated: readonly { readonly record: BucketRecord; readonly revision: number }[],
+    wasHeld: ReadonlySet<string>,
+  ): void {
     const before = this.#buckets;
     this.#refusals.clear();
     this.#blocked.clear();
@@ -268,7 +273,7 @@ export class LeaderTerm {
           if (rule.Status === 'Enabled') this.#blocked.add(route.siteName);
           return route;
         });
-        const isHeld = this.#parts.deletionGate.admit('replication', record.id) === undefined;
+        const isHeld = wasHeld.has(record.id) || this.#isHeld(record.id);
         if (isHeld) this.#hold(record);
         return [record.id, { record, fingerprint: JSON.stringify([revision, routes, isHeld]) }];
       }),
@@ -281,6 +286,10 @@ export class LeaderTerm {
       for (const site of this.#running.keys())
         this.#activeSite(site)?.scan(record, this.#unfinished(site, record).length > 0);
     }
+  }
+
+  #isHeld(bucketId: string): boolean {
+    return this.#parts.deletionGate.admit('replication', bucketId) === undefined;
   }
 
   #hold(bucket: BucketRecord): void {

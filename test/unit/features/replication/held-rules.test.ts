@@ -63,3 +63,19 @@ test('a verification of a held bucket stays unfinished, and runs after a failove
   expect(bench.received).toEqual(['old/lost', 'old/lost']);
   expect(unfinishedAt(await bench.controls.unfinished(), 'far', 'old')).toEqual([]);
 });
+
+test('a restored rule sends nothing if it is replaced and released while the leader reads its state', async () => {
+  await bench.put('old', 'secret');
+  await bench.start();
+  const { controls } = bench;
+  const isPaused = controls.isPaused.bind(controls);
+  // The leader asks this after it has listed the buckets.
+  controls.isPaused = () => {
+    controls.isPaused = isPaused;
+    bench.addBucket('old', { Status: 'Disabled' });
+    recovery = { released: [stepFor('replication', 'id-old')] };
+    return isPaused();
+  };
+  await become({});
+  expect([recovery.released, bench.received]).toEqual([[stepFor('replication', 'id-old')], []]);
+});
