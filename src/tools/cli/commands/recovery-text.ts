@@ -58,7 +58,7 @@ const SECTIONS: Readonly<Record<string, readonly [string, string]>> = {
   ],
   'left-open': [
     'Uploads that stay open, because they were idle or are replicas',
-    'They do not block the acceptance. If a client did complete one, name it before you accept: "predastore recovery complete --upload ID --force".',
+    'They do not block the acceptance, after which a lifecycle rule may delete their data. If a client did complete one, name it before you accept: "predastore recovery complete --upload ID --force".',
   ],
   'expiring-uploads': [
     'Open uploads that lifecycle rules will abort',
