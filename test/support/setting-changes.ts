@@ -96,7 +96,7 @@ export const SETTERS: readonly Setter[] = [
     show: 'class list',
     options: {
       ...same('--kind', 'hdd', 'ssd', 'classes.1.kind'),
-      '--code': ['--code 1+0', '--copies 1', 'classes.1.data_shards'],
+      '--code': ['--code 1+0', '--copies 2', 'classes.1.parity_shards'],
       ...same('--overflow', 'STANDARD', 'ONEZONE_IA', 'classes.1.overflow'),
     },
     required: ['--kind', '--code'],
@@ -178,7 +178,7 @@ export const SETTERS: readonly Setter[] = [
     line: 'config set s3.domains',
     show: 'config get s3.domains',
     options: { 's3.domains': ['a.example,b.example', 'c.example', 'settings.0.stored'] },
-    more: { 'config unset s3.domains': ['a.example'], 'config set s3.public_endpoint $URL': ['(default)'] },
+    more: { 'config unset s3.domains': ['a.example'] },
   },
   {
     line: 'webhook set hook',
@@ -258,6 +258,7 @@ export const SETTERS: readonly Setter[] = [
     more: { 'rs limit 9': ['5 MiB/s'] },
     others: ['--force', '--wait'],
   },
+  { line: 'rs set', show: 'rs status', options: { 'the code': ['1+0', '1+1', 'parity_shards'] } },
 ];
 
 /** Lines that are refused if their name is taken, so that they replace nothing. The test begins with them. */

@@ -115,7 +115,8 @@ test('new objects go to the nodes of the new epoch at once, through every gatewa
 
 test('`node set` changes weight and domain, and the file that now disagrees is reported', async () => {
   const set = await cluster.predastore('node', 'set', '4', '--weight', '1.5', '--domain', 'auto', '--json');
-  expect(JSON.parse(set.text).nodes[3]).toMatchObject({ node: 4, weight: 1.5, domain: '' });
+  const document = set.text.replaceAll(/^(Replaced in|To restore) .*\n/gm, '');
+  expect(JSON.parse(document).nodes[3]).toMatchObject({ node: 4, weight: 1.5, domain: '' });
   expect((await cluster.predastore('node', 'set', '9', '--weight', '2')).code).toBe(3);
   expect((await cluster.predastore('node', 'set', '4', '--weight', '0')).code).toBe(2);
   const { config_conflicts: conflicts } = await cluster.ask<ReplyOf<'AdminStatus'>>(1, 'AdminStatus');

@@ -142,13 +142,22 @@ describe.each(SETTERS)('$line', (row) => {
 test.each([...ADDITIONS, 'account add another --id 111122223333'])(
   '%s does not replace what has the name',
   async (line) => {
-    await expect(run(line)).rejects.toThrow(/already|exists/);
+    await expect(run(line)).rejects.toThrow(/already|exists|has the name/);
   },
 );
 
 test('a first or a repeated setting replaces nothing, and says nothing', async () => {
   for (const line of ['bucket quota logs --size 1G', 'bucket rate-limit logs --requests 5'])
     for (const _time of [1, 2]) expect((await run(line)).stderr).toBe('');
+});
+
+test('a setting that was not stored before is unset again', async () => {
+  const shown = async () => (await run('config get s3.public_endpoint')).stdout;
+  const before = await shown();
+  const { stderr } = await run('config set s3.public_endpoint $URL');
+  expect(stderr).toContain('s3.public_endpoint = no value (default)');
+  await restore(stderr);
+  expect(await shown()).toBe(before);
 });
 
 test('dropping signing secrets is said', async () => {
