@@ -104,6 +104,12 @@ test.each(['https', 'nats'])('%s restores a prefix and forks', async (transport)
   expect(preview.text).toMatch(/^restore a\/old\nremove "a\/new 100%\+\\u0001"\n/);
   const text = expect.stringMatching(/1 object restored, 1 removed, 0 failed\nIt equals .*To undo/s);
   expect(await snapshot('restore', Bucket, `${Bucket}/a/`, '--yes')).toEqual({ code: 0, text });
+  const mistyped = await snapshot('restore', Bucket, `${Bucket}/typo/`, '--yes');
+  expect(mistyped).toEqual({
+    code: 0,
+    text: expect.stringContaining('warning: there is nothing to restore'),
+  });
+  expect(mistyped.text).not.toContain('It equals');
   const keysOf = async (Bucket) => (await s3('ListObjectsV2', { Bucket })).Contents.map(({ Key }) => Key);
   expect(await keysOf(Bucket)).toEqual(['a/old', 'b']);
   await s3('ForkBucket', { Bucket: `${Bucket}-fork`, SourceBucket: Bucket, Snapshot: Bucket });

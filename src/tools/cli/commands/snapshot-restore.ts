@@ -13,7 +13,7 @@ import { systemRandom } from '../../../base/platform/random.ts';
 import type { SNAPSHOT } from '../declarations/snapshot.ts';
 import type { Input } from '../input.ts';
 import { EXIT, report, reportEvent } from '../command.ts';
-import { onOneLine, parseLocation, show } from '../store/location.ts';
+import { onOneLine, parseLocation, refuseLeadingSlash, show } from '../store/location.ts';
 import type { Output } from '../store/output.ts';
 import { confirm } from './confirm.ts';
 import { holdWarner } from './hold-warning.ts';
@@ -41,6 +41,7 @@ interface Session {
 
 export function restore(input: Input<typeof SNAPSHOT>): Promise<number> {
   const { flags, args } = input;
+  refuseLeadingSlash(args[1]);
   const location = parseLocation(args[1], 'bucket');
   const request = {
     Bucket: location.bucket,
@@ -64,6 +65,7 @@ async function dryRun(session: Session, request: Request): Promise<number> {
       reportEvent(flags, { Key, Action: 'remove' }, [`remove ${onOneLine(Key)}`]);
     logErrors(output, page);
   });
+  if (countOf(totals) === 0) warnOfNoChange(session, request, totals);
   output.log(`${target}: a restore would ${planOf(totals)}. Nothing was changed.`);
   return totals.Failed === 0 ? EXIT.ok : EXIT.failed;
 }
@@ -76,6 +78,7 @@ async function restoreAll(session: Session, asked: Request): Promise<number> {
   const printErrors = (page: Page): void => logErrors(output, page);
   if (preview.Restored + preview.Removed === 0) {
     if (preview.Failed > 0) await run(session, { ...request, DryRun: true }, printErrors);
+    else warnOfNoChange(session, request, preview);
     return conclude(session, { ...preview, Differing: preview.Failed });
   }
   const wantsUndo = flags['no-undo'] !== true;
@@ -154,6 +157,17 @@ async function takeUndoSnapshot({ ask, output, target }: Session, bucket: string
   return number;
 }
 
+/** The comparison cannot tell a prefix that is unchanged from one that was mistyped. */
+function warnOfNoChange({ output }: Session, { Bucket, Prefix = '' }: Request, { Snapshot }: Totals): void {
+  const Message =
+    Prefix === ''
+      ? `there is nothing to restore, because no key of ${Bucket} differs from snapshot ${Snapshot}.`
+      : `there is nothing to restore. Either no key of ${Bucket} begins with ${JSON.stringify(Prefix)}, or none of them differs from snapshot ${Snapshot}.`;
+  output.log(
+    output.json ? JSON.stringify({ Code: 'NothingFound', Message }) : `predastore: warning: ${Message}`,
+  );
+}
+
 function logErrors(output: Output, { Errors }: Page): void {
   for (const error of Errors)
     output.log(
@@ -171,11 +185,12 @@ function planOf({ Restored, Removed, Failed }: Totals): string {
 
 function conclude({ flags, target }: Session, result: Result): number {
   const { Snapshot, Restored, Removed, Failed, Differing } = result;
-  report(flags, result, [
-    `${target}: ${counted(Restored, 'object')} restored, ${Removed} removed, ${Failed} failed`,
+  const totals = `${target}: ${counted(Restored, 'object')} restored, ${Removed} removed, ${Failed} failed`;
+  const verdict =
     Differing === 0
       ? `It equals snapshot ${Snapshot}.`
-      : `It still differs from snapshot ${Snapshot} in ${counted(Differing, 'key')}, because of failures or writes during the restore. Use --dry-run for the list.`,
-  ]);
+      : `It still differs from snapshot ${Snapshot} in ${counted(Differing, 'key')}, because of failures or writes during the restore. Use --dry-run for the list.`;
+  // A mistyped prefix equals every snapshot.
+  report(flags, result, countOf(result) + Differing === 0 ? [totals] : [totals, verdict]);
   return Failed === 0 ? EXIT.ok : EXIT.failed;
 }

@@ -32,7 +32,10 @@ export const BUCKET_ADD = {
 export const BUCKET_REMOVE = {
   args: 'BUCKET',
   summary: 'remove a bucket',
-  options: { '-f, --force': 'first delete all its objects and versions' },
+  options: {
+    '-f, --force': 'first delete all its objects and versions',
+    '--dry-run': 'only list what would be deleted, without checking locks and permissions',
+  },
   shared: STORE,
 } as const;
 

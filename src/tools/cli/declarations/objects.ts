@@ -5,6 +5,7 @@ import { STORE } from '../shared-options.ts';
 const RECURSIVE = { '-r, --recursive': 'apply to a whole directory or prefix' } as const;
 const VERSION = { '--version-id ID': 'a specific version of the object' } as const;
 const ONE_VERSION = { excludes: { 'version-id': ['recursive'] }, once: ['version-id'] } as const;
+const DRY_RUN = { '--dry-run': 'only list what would be copied' } as const;
 
 export const LS = {
   args: '[BUCKET[/PREFIX]]',
@@ -17,7 +18,7 @@ export const LS = {
 export const PUT = {
   args: 'FILE BUCKET[/KEY]',
   summary: 'upload a file (- is standard input) or a directory',
-  options: RECURSIVE,
+  options: { ...RECURSIVE, ...DRY_RUN },
   details: `Standard input of more than 16 MiB becomes a multipart upload, which is aborted if the command fails or
 is interrupted. One part is in memory at a time. Parts have 16 MiB for the first 12 GiB, and reach 1 GiB after
 787 GiB. At the end a node reads the parts once, so that the ETag is the MD5 of the input, except with
@@ -32,9 +33,13 @@ unreadable entry and name that cannot be a key, and then fails.`,
 export const GET = {
   args: 'BUCKET/KEY [FILE]',
   summary: 'download an object (- is standard output) or a prefix',
-  options: { ...RECURSIVE, ...VERSION },
+  options: { ...RECURSIVE, ...VERSION, ...DRY_RUN },
   rules: ONE_VERSION,
-  details: `With -r, the command names each object that it cannot read or give a file of its own, such as a//b beside
+  details: `Like cp, the command keeps the permissions and the owner of FILE, follows a symbolic link, and writes into a
+device or a pipe. A regular file changes only when the download is complete.
+
+With -r, it writes only regular files, and follows no link out of the directory. It names
+each object that it cannot read or give a file of its own, such as a//b beside
 a/b. It fetches the others, and then fails. It skips the empty markers of folders, and deletes no file.`,
   shared: STORE,
 } as const;
@@ -42,8 +47,9 @@ a/b. It fetches the others, and then fails. It skips the empty markers of folder
 export const CP = {
   args: 'BUCKET/KEY BUCKET[/KEY]',
   summary: 'copy an object, a version or a prefix on the server',
-  options: { ...RECURSIVE, ...VERSION },
+  options: { ...RECURSIVE, ...VERSION, ...DRY_RUN },
   rules: ONE_VERSION,
+  details: 'With -r and a target inside the source, the objects below the target are not copied.',
   shared: STORE,
 } as const;
 
@@ -55,6 +61,7 @@ export const RM = {
     ...VERSION,
     '--versions': 'with -r, delete all versions permanently',
     '--bypass-governance': 'also delete versions under governance retention',
+    '--dry-run': 'only list what would be deleted, without checking locks and permissions',
   },
   rules: {
     ...ONE_VERSION,

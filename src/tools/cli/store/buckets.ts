@@ -1,13 +1,13 @@
 // `predastore bucket add` creates a bucket and `bucket remove` deletes one, with --force after its versions.
 
-import { isS3Error } from '../../../contracts/s3-errors.ts';
 import { counted } from '../../../base/core/amounts.ts';
+import { S3Error, isS3Error } from '../../../contracts/s3-errors.ts';
 import type { BUCKET_ADD, BUCKET_REMOVE } from '../declarations/bucket.ts';
 import type { Input } from '../input.ts';
-import { parseBucket } from './location.ts';
+import { parseBucket, refuseLeadingSlash } from './location.ts';
 import { result } from './output.ts';
 import { removeVersionsBelow } from './rm.ts';
-import { withStore } from './store-command.ts';
+import { withStore, type Session } from './store-command.ts';
 
 export function addBucket(input: Input<typeof BUCKET_ADD>): Promise<number> {
   const bucket = parseBucket(input.args[0]);
@@ -24,14 +24,42 @@ function unlessUnfinishedFork(error: unknown): undefined {
 }
 
 export function removeBucket(input: Input<typeof BUCKET_REMOVE>): Promise<number> {
+  refuseLeadingSlash(input.args[0]);
   const bucket = parseBucket(input.args[0]);
-  return withStore(input, async ({ store, output, flags }) => {
+  return withStore(input, async (session) => {
+    const { store, output, flags } = session;
+    if (session.isDryRun) return previewRemoval(session, bucket);
     const emptying =
-      flags.force === true ? removeVersionsBelow(store, { bucket, key: '' }) : Promise.resolve(0);
+      flags.force === true ? removeVersionsBelow(session, { bucket, key: '' }) : Promise.resolve(0);
     const removed = (await emptying.catch(unlessUnfinishedFork)) ?? 0;
     const remove = (): Promise<object> => store.deleteBucket({ Bucket: bucket }, { idempotencyKey: 'auto' });
     while ((await remove().catch(unlessUnfinishedFork)) === undefined);
-    const words = removed === 0 ? '' : `, with ${counted(removed, 'object')}`;
-    await result(output, { Bucket: bucket, Removed: true, Objects: removed }, `${bucket}: removed${words}`);
+    const document = { Bucket: bucket, Removed: true, Objects: removed };
+    await result(output, document, `${bucket}: removed${withObjects(removed)}`);
   });
+}
+
+async function previewRemoval(session: Session, bucket: string): Promise<void> {
+  const listing =
+    session.flags.force === true
+      ? removeVersionsBelow(session, { bucket, key: '' })
+      : requireEmpty(session, bucket);
+  const count = await listing.catch(unlessUnfinishedFork);
+  const words =
+    count === undefined ? ', an unfinished fork whose objects cannot be listed' : withObjects(count);
+  const document = { Bucket: bucket, Objects: count, DryRun: true };
+  await result(session.output, document, `would remove the bucket ${bucket}${words}`);
+}
+
+async function requireEmpty({ store }: Session, bucket: string): Promise<0> {
+  const { Versions = [], DeleteMarkers = [] } = await store.listObjectVersions({
+    Bucket: bucket,
+    MaxKeys: 1,
+  });
+  if (Versions.length + DeleteMarkers.length === 0) return 0;
+  throw new S3Error('BucketNotEmpty', `${bucket} would not be removed, because it is not empty`);
+}
+
+function withObjects(count: number): string {
+  return count === 0 ? '' : `, with ${counted(count, 'object')}`;
 }

@@ -1,24 +1,27 @@
-// `predastore get` downloads an object to a file or standard output, or a prefix to a directory. It writes to
-// a temporary file and renames it, so a failed transfer leaves an existing file unchanged.
+// `predastore get` downloads an object to a file, a device, a pipe or standard output, or a prefix to a
+// directory.
 
-import { randomUUID } from 'node:crypto';
-import { constants, lstatSync, renameSync } from 'node:fs';
-import { access, mkdir, open, rm, stat } from 'node:fs/promises';
-import { basename, dirname, join, posix, resolve, sep } from 'node:path';
+import { createHash } from 'node:crypto';
+import { constants, fstatSync, type Stats } from 'node:fs';
+import { open, stat } from 'node:fs/promises';
+import { basename, join, posix, resolve, sep } from 'node:path';
+import { ifExists } from '../../../base/platform/if-exists.ts';
+import { counted } from '../../../base/core/amounts.ts';
 import type { GET } from '../declarations/objects.ts';
 import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
 import { folderOf, objectsBelow, type ListedObject } from './objects.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
-import { counted } from '../../../base/core/amounts.ts';
 import { parseLocation, parseObjectLocation, show, type Location } from './location.ts';
 import { Omissions } from './omissions.ts';
-import { result } from './output.ts';
+import { doneText, printTransfer, warnOfEmptyPrefix } from './outcomes.ts';
 import { Progress } from './progress.ts';
 import { withStore, type Session } from './store-command.ts';
+import { findTarget, writeTarget, WrittenFiles, type TargetFile } from './target-file.ts';
 
 /** `get -r` remembers each file that it has written, in about 50 bytes. */
 const FILES_MAX = 16_000_000;
+const DANGLING = 'a symbolic link in that path leads to nothing';
 
 export function get(input: Input<typeof GET>): Promise<number> {
   const [source, target] = input.args;
@@ -26,9 +29,8 @@ export function get(input: Input<typeof GET>): Promise<number> {
   const location = isRecursive ? parseLocation(source, 'prefix') : parseObjectLocation(source, 'object');
   return withStore(input, async (session) => {
     if (isRecursive)
-      return getFolder(session, folderOf(location), target ?? '.', new Omissions(input, session.output.json));
-    if (target === '-') return getToOutput(session, location);
-    return getFile(session, location, await fileFor(location, target));
+      return getFolder(session, location, target ?? '.', new Omissions(input, session.output.json));
+    return getOne(session, location, target === '-' ? undefined : await fileFor(location, target));
   });
 }
 
@@ -42,85 +44,143 @@ async function fileFor({ key }: Location, target: string | undefined): Promise<s
   return isFolder ? join(target, name) : target;
 }
 
-async function getToOutput({ store, output, version }: Session, { bucket, key }: Location): Promise<void> {
-  const { Body } = await store.getObject({ Bucket: bucket, Key: key, ...version });
-  for await (const piece of Body) await output.write(piece);
+/** Without `file`, the object goes to standard output. */
+async function getOne(session: Session, object: Location, file: string | undefined): Promise<void> {
+  const { store, output, version, isDryRun } = session;
+  const asked = { Bucket: object.bucket, Key: object.key, ...version };
+  const existing = file === undefined ? undefined : await ifExists(stat(file));
+  if (existing?.isDirectory() === true) throw misuse(`${file}: that is a folder`);
+  if (isDryRun) await store.headObject(asked);
+  if (file === undefined || isStandardOutput(existing)) {
+    if (isDryRun) return printTransfer(session, { ...asked, File: '-' }, show(object), 'standard output');
+    for await (const piece of (await store.getObject(asked)).Body) await output.write(piece);
+    return;
+  }
+  if (existing?.isFile() === false) {
+    await download(session, object, file, (fetch) => writeInto(file, fetch));
+    return;
+  }
+  const target = await findTarget(file);
+  if (target === undefined) throw misuse(`${file}: ${DANGLING}`);
+  await download(session, object, file, async (fetch) => {
+    // The request comes first, so that a missing object creates no folder.
+    const body = await fetch();
+    return writeTarget(target, () => Promise.resolve(body));
+  });
 }
 
-/** `place` gives the complete temporary file its name, or returns false. */
-async function getFile(
-  { store, output, version }: Session,
+/** For `/dev/stdout`, the line of the result must not follow the object. */
+function isStandardOutput(file: Stats | undefined): boolean {
+  const { dev, ino } = fstatSync(1);
+  return file?.dev === dev && file.ino === ino;
+}
+
+type Fetch = () => Promise<AsyncIterable<Uint8Array>>;
+
+/** Opens a device or a pipe before the request begins, because a pipe may wait long for its reader. */
+async function writeInto(file: string, fetch: Fetch): Promise<true> {
+  const opened = await open(file, constants.O_WRONLY | constants.O_NOCTTY);
+  try {
+    for await (const piece of await fetch()) await opened.writeFile(piece);
+    return true;
+  } finally {
+    await opened.close();
+  }
+}
+
+/** Resolves with false if `write` does. A dry run does not call it. */
+async function download(
+  session: Session,
   object: Location,
   file: string,
-  place = replace,
-): Promise<void> {
+  write: (fetch: Fetch) => Promise<boolean>,
+): Promise<boolean> {
+  const { store, output, version } = session;
   const asked = { Bucket: object.bucket, Key: object.key, ...version };
-  const { Body, ETag } = await store.getObject(asked);
-  const progress = new Progress(output, basename(file), Body.lengthBytes);
-  await mkdir(dirname(file), { recursive: true });
-  const temporary = join(dirname(file), `${randomUUID()}.part`);
-  try {
-    const part = await open(temporary, 'wx');
-    try {
-      for await (const piece of progress.count(Body)) await part.writeFile(piece);
-    } finally {
-      await part.close();
-    }
-    if (!place(temporary, file)) return;
-  } finally {
-    await rm(temporary, { force: true });
-  }
-  const document = { ...asked, File: file, Size: Body.lengthBytes, ETag };
-  await result(output, document, `${show(object)} -> ${file}`);
-}
-
-function replace(temporary: string, file: string): boolean {
-  renameSync(temporary, file);
+  let fetched = {};
+  const fetch: Fetch = async () => {
+    const { Body, ETag } = await store.getObject(asked);
+    fetched = { Size: Body.lengthBytes, ETag };
+    return new Progress(output, basename(file), Body.lengthBytes).count(Body);
+  };
+  if (!session.isDryRun && !(await write(fetch))) return false;
+  await printTransfer(session, { ...asked, File: file, ...fetched }, show(object), file);
   return true;
 }
 
 async function getFolder(
   session: Session,
-  folder: Location,
-  target: string,
+  source: Location,
+  directory: string,
   omissions: Omissions,
 ): Promise<void> {
-  const root = resolve(target);
+  const folder = folderOf(source);
+  const root = resolve(directory);
+  const realRoot = (await findTarget(root))?.path;
+  if (realRoot === undefined) throw misuse(`${directory}: ${DANGLING}`);
   const written = new WrittenFiles();
-  const fetchKey = async (key: string): Promise<void> => {
-    const file = resolve(root, key.slice(folder.key.length));
-    // A key may be any text, including `../../.ssh/authorized_keys`.
-    if (!file.startsWith(join(root, sep))) {
-      omissions.add(key, `it would be written outside of ${target}`);
-      return;
-    }
-    if (key.includes('\0')) {
-      omissions.add(key, 'the name of a file cannot contain a null character');
-      return;
-    }
+  const isFirstPlanned = firstTimeCheck();
+  let count = 0;
+  // `a//b`, `a/./b` and paths with a link come last, so that they get `a/b` only if no key has that name.
+  const inexact: string[] = [];
+  const fetchKey = async (key: string, isLastRound: boolean): Promise<void> => {
+    const name = key.slice(folder.key.length);
+    const file = resolve(root, name);
     try {
-      await mkdir(dirname(file), { recursive: true });
-      await access(dirname(file), constants.W_OK);
-      await getFile(session, { bucket: folder.bucket, key }, file, (temporary) => {
-        const isPlaced = written.place(temporary, file);
-        if (!isPlaced) omissions.add(key, `another key was written to ${file}`);
-        return isPlaced;
-      });
+      const target = await targetBelow({ directory, root, realRoot }, file);
+      if (typeof target === 'string') {
+        omissions.add(key, target);
+        return;
+      }
+      if (!isLastRound && (posix.normalize(name) !== name || target.path !== join(realRoot, name))) {
+        inexact.push(key);
+        return;
+      }
+      const isWritten =
+        (!session.isDryRun || isFirstPlanned(target.path)) &&
+        (await download(session, { ...folder, key }, file, (fetch) => writeTarget(target, fetch, written)));
+      if (isWritten) count += 1;
+      else omissions.add(key, `another key was written to ${file}`);
     } catch (error) {
       omissions.addFailure(key, error);
     }
   };
-  // `a//b` and `a/./b` come last, so that they get the path `a/b` only if no key has exactly that name.
-  const inexact: string[] = [];
-  await inParallel(fileKeysOf(objectsBelow(session.store, folder), omissions), async (key) => {
-    if (written.count + inexact.length >= FILES_MAX)
+  await inParallel(fileKeysOf(objectsBelow(session.store, folder), omissions), (key) => {
+    if (count + inexact.length >= FILES_MAX)
       throw misuse(`get -r fetches at most ${FILES_MAX} objects. Run it for one prefix at a time.`);
-    const path = key.slice(folder.key.length);
-    if (posix.normalize(path) === path) await fetchKey(key);
-    else inexact.push(key);
+    return fetchKey(key, false);
   });
-  await inParallel(inexact, fetchKey);
-  omissions.conclude(session.output, `${counted(written.count, 'object')} fetched from ${show(folder)}`);
+  await inParallel(inexact, (key) => fetchKey(key, true));
+  if (count + omissions.count === 0) await warnOfEmptyPrefix(session, source);
+  const summary = doneText(session, counted(count, 'object'), 'fetched');
+  omissions.conclude(session.output, `${summary} from ${show(folder)}`);
+}
+
+/**
+ * Resolves with the reason if a key must not be written to `file`. A tenant chooses the key, which may be
+ * `../../.ssh/authorized_keys`, or the name of a link, a device or a pipe in the directory.
+ */
+async function targetBelow(
+  { directory, root, realRoot }: Readonly<Record<'directory' | 'root' | 'realRoot', string>>,
+  file: string,
+): Promise<TargetFile | string> {
+  if (!file.startsWith(join(root, sep))) return `it would be written outside of ${directory}`;
+  if (file.includes('\0')) return 'the name of a file cannot contain a null character';
+  const target = await findTarget(file);
+  if (target === undefined) return `${file}: ${DANGLING}`;
+  if (target.existing?.isDirectory() === true) return `${file}: that is a folder`;
+  if (!target.path.startsWith(join(realRoot, sep)))
+    return `${file}: a symbolic link leads out of ${directory}`;
+  return target.existing?.isFile() === false ? `${file}: that is not a regular file` : target;
+}
+
+/** A dry run has no inodes to recognize its files by, so it remembers a digest of each path. */
+function firstTimeCheck(): (path: string) => boolean {
+  const seen = new Set<bigint>();
+  return (path) => {
+    const digest = BigInt(`0x${createHash('sha256').update(path).digest('hex').slice(0, 32)}`);
+    return seen.size < seen.add(digest).size;
+  };
 }
 
 /** Yields the keys that can be files: neither the markers of folders, nor `a` if there is an `a/b`. */
@@ -144,26 +204,4 @@ async function* fileKeysOf(
     }
   }
   yield* waiting;
-}
-
-/** Recognizes files by their inode, because only the file system knows whether `A` and `a` are one name. */
-class WrittenFiles {
-  readonly #ids = new Set<bigint>();
-
-  get count(): number {
-    return this.#ids.size;
-  }
-
-  /** False if `file` is one of them. It is synchronous, so no other transfer comes before the rename. */
-  place(temporary: string, file: string): boolean {
-    const existing = lstatSync(file, { bigint: true, throwIfNoEntry: false });
-    if (existing !== undefined && this.#ids.has(idOf(existing))) return false;
-    renameSync(temporary, file);
-    this.#ids.add(idOf(lstatSync(file, { bigint: true })));
-    return true;
-  }
-}
-
-function idOf({ dev, ino }: { readonly dev: bigint; readonly ino: bigint }): bigint {
-  return (dev << 64n) | ino;
 }

@@ -23,6 +23,17 @@ export function parseLocation(text: string | undefined, what: string): Location 
   return { bucket, key: slash < 0 ? '' : path.slice(slash + 1) };
 }
 
+/**
+ * For the commands that remove objects, or overwrite many. With an empty variable, `"$BUCKET/logs"` would
+ * otherwise name the bucket `logs`.
+ */
+export function refuseLeadingSlash(text: string | undefined): void {
+  if (text !== undefined && /^(s3:\/\/)?\//.test(text))
+    throw misuse(
+      `"${text}" has a slash where the name of the bucket belongs, perhaps because a variable is empty. Begin with the bucket: BUCKET/KEY`,
+    );
+}
+
 /** A location that must have a key. */
 export function parseObjectLocation(text: string | undefined, what: string): Location {
   const location = parseLocation(text, what);

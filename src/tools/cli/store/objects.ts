@@ -2,6 +2,7 @@
 
 import type { Store } from '../../../net/client/index.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
+import { isS3Error } from '../../../contracts/s3-errors.ts';
 import type { Location } from './location.ts';
 
 export type ListedObject = NonNullable<ReplyOf<'ListObjectsV2'>['Contents']>[number];
@@ -50,6 +51,18 @@ export async function* versionPagesOf(
 /** Every object below a prefix, in the order of keys. */
 export async function* objectsBelow(store: Store, location: Location): AsyncGenerator<ListedObject> {
   for await (const page of pagesOf(store, location)) yield* page.Contents ?? [];
+}
+
+export async function hasObjects(store: Store, { bucket, key }: Location): Promise<boolean> {
+  const { Contents = [] } = await store.listObjectsV2({ Bucket: bucket, Prefix: key, MaxKeys: 1 });
+  return Contents.length > 0;
+}
+
+/** Rejects if the bucket is known to be missing. A caller that may write to it need not be allowed to ask. */
+export async function requireBucket(store: Store, bucket: string): Promise<void> {
+  await store.headBucket({ Bucket: bucket }).catch((error: unknown) => {
+    if (!isS3Error(error) || error.status !== 403) throw error;
+  });
 }
 
 /** Treats `photos/2026` as the folder `photos/2026/`. */

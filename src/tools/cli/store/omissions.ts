@@ -18,6 +18,10 @@ export class Omissions {
     this.#output = context.output(isJson, false);
   }
 
+  get count(): number {
+    return this.#count;
+  }
+
   add(name: string, reason: string, code = 'LeftOut'): void {
     this.#count += 1;
     this.#output.log(

@@ -5,23 +5,25 @@ import { lstat, open, readdir, stat } from 'node:fs/promises';
 import { basename, join, relative, sep } from 'node:path';
 import { OBJECT_KEY_BYTES_MAX } from '../../../base/core/limits.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
+import { counted } from '../../../base/core/amounts.ts';
 import type { PUT } from '../declarations/objects.ts';
 import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
-import { folderOf } from './objects.ts';
+import { folderOf, requireBucket } from './objects.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
-import { counted } from '../../../base/core/amounts.ts';
-import { parseLocation, show, targetOf, type Location } from './location.ts';
+import { parseLocation, refuseLeadingSlash, show, targetOf, type Location } from './location.ts';
 import { Omissions } from './omissions.ts';
-import { result } from './output.ts';
+import { doneText, printTransfer } from './outcomes.ts';
 import { Progress } from './progress.ts';
 import { putStream } from './put-stream.ts';
 import { withStore, type Session } from './store-command.ts';
 
 export function put(input: Input<typeof PUT>): Promise<number> {
   const [file = '', target] = input.args;
+  if (input.flags.recursive === true) refuseLeadingSlash(target);
   const location = parseLocation(target, 'target');
-  return withStore(input, (session) => {
+  return withStore(input, async (session) => {
+    if (session.isDryRun) await requireBucket(session.store, location.bucket);
     if (file === '-') return putStandardInput(session, location);
     if (input.flags.recursive === true)
       return putFolder(session, file, location, new Omissions(input, session.output.json));
@@ -29,21 +31,27 @@ export function put(input: Input<typeof PUT>): Promise<number> {
   });
 }
 
-async function putFile({ store, output }: Session, file: string, { bucket, key }: Location): Promise<void> {
+async function putFile(session: Session, file: string, { bucket, key }: Location): Promise<void> {
+  const { store, output } = session;
   const found = await stat(file);
   const { size } = found;
   if (found.isDirectory()) throw misuse(`${file} is a folder: use put -r to upload its contents`);
   const progress = new Progress(output, basename(file), size);
   // Opened here, so that an unreadable file fails before a request begins.
-  const source = (await open(file)).createReadStream();
+  const opened = await open(file);
+  const document = { Bucket: bucket, Key: key, Size: size };
+  if (session.isDryRun) {
+    await opened.close();
+    return printTransfer(session, document, file, show({ bucket, key }));
+  }
+  const source = opened.createReadStream();
   const { ETag } = await store
     .putObject(
       { Bucket: bucket, Key: key, Body: progress.count(source), ContentLength: size },
       { idempotencyKey: 'auto' },
     )
     .finally(() => source.destroy());
-  const document = { Bucket: bucket, Key: key, Size: size, ETag };
-  await result(output, document, `${file} -> ${show({ bucket, key })}`);
+  await printTransfer(session, { ...document, ETag }, file, show({ bucket, key }));
 }
 
 async function putFolder(
@@ -69,10 +77,10 @@ async function putFolder(
       omissions.addFailure(file, error);
     }
   });
-  omissions.conclude(
-    session.output,
-    `${counted(stored, 'file')} stored below ${show({ bucket, key: prefix })}`,
-  );
+  if (stored + omissions.count === 0)
+    session.warn('NothingFound', `there is nothing to do, because no file is below ${folder}.`);
+  const summary = doneText(session, counted(stored, 'file'), 'stored');
+  omissions.conclude(session.output, `${summary} below ${show({ bucket, key: prefix })}`);
 }
 
 /** As bytes, because decoding would turn an invalid name into that of another file. */
@@ -103,12 +111,14 @@ async function* filesAmong(
   }
 }
 
-async function putStandardInput({ store, output }: Session, { bucket, key }: Location): Promise<void> {
+async function putStandardInput(session: Session, { bucket, key }: Location): Promise<void> {
+  const { store, output } = session;
   if (key === '' || key.endsWith('/')) throw misuse('standard input needs a key: put - BUCKET/KEY');
   const target = { Bucket: bucket, Key: key };
+  if (session.isDryRun) return printTransfer(session, target, 'standard input', show({ bucket, key }));
   const source = new Progress(output, basename(key), undefined).count(process.stdin);
   const stored = await putStream(store, target, source).finally(() => {
     if (output.isTerminal) output.draw('');
   });
-  await result(output, { ...target, ...stored }, `standard input -> ${show({ bucket, key })}`);
+  await printTransfer(session, { ...target, ...stored }, 'standard input', show({ bucket, key }));
 }

@@ -22,6 +22,9 @@ export interface Session {
   readonly flags: Flags;
   /** The value of `--version-id`, as a member of a request. */
   readonly version: { readonly VersionId?: string };
+  readonly isDryRun: boolean;
+  /** Prints to standard error, even with `--quiet`. */
+  readonly warn: (code: string, message: string) => void;
 }
 
 /** Handlers check their arguments first, so that a usage error is reported even if no server answers. */
@@ -34,7 +37,12 @@ export async function withStore(
   const output = input.output(flags.json === true, flags.quiet === true);
   const store = await openStore(flags, environment);
   try {
-    await run({ store, output, flags, version: versionId === undefined ? {} : { VersionId: versionId } });
+    const version = versionId === undefined ? {} : { VersionId: versionId };
+    const warn = (Code: string, Message: string): void =>
+      input
+        .output(output.json, false)
+        .log(output.json ? JSON.stringify({ Code, Message }) : `predastore: warning: ${Message}`);
+    await run({ store, output, flags, version, isDryRun: flags['dry-run'] === true, warn });
     return EXIT.ok;
   } catch (error) {
     if (!isS3Error(error)) throw withFileName(error);
