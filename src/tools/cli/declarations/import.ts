@@ -9,7 +9,7 @@ export const IMPORT = {
     '--iam FILE': `copy users and keys instead, from the archive of "mc admin cluster iam export";
 - is standard input. See docs/reference/import-identities.md`,
     '--root-user NAME': "with --iam: MinIO's root user, so that its service accounts are copied",
-    '--dry-run': 'with --iam: report what would change, and change nothing',
+    '--dry-run': 'only list the objects, or with --iam the identities, that would change',
     '--config FILE': `configuration of the source, for its buckets, accounts and a key that may read
 them all; without it, the key is AWS_ACCESS_KEY_ID with AWS_SECRET_ACCESS_KEY`,
     '--bucket NAME[:ID]...': 'copy only this bucket, into account ID',
@@ -29,7 +29,7 @@ versions are still copied, and an outdated policy or lifecycle rule still fails`
     '--state DIR': 'directory for the journal of copied objects',
   },
   rules: {
-    needs: { 'root-user': ['iam'], 'dry-run': ['iam'] },
+    needs: { 'root-user': ['iam'] },
     once: ['accounts'],
     mayBeEmpty: ['accounts'],
   },

@@ -14,13 +14,22 @@ import { firstOf, isOn, sourcesOf, type Environment, type Flag } from '../s3d-fl
 /** With a dot, so that it is no bucket name, and a volume that holds nothing else counts as empty. */
 const STATE_ON_VOLUME = '.state';
 
-/** Creates the directory. `name` identifies the two stores, and `chosen` overrides the default. */
+/** `name` identifies the two stores, and `chosen` overrides the default. */
+export async function journalPath(
+  name: string,
+  chosen: string | undefined,
+  environment: Environment,
+): Promise<string> {
+  return chosen ?? defaultDirectory(name, environment);
+}
+
+/** Creates the directory at `journalPath`. */
 export async function journalDirectory(
   name: string,
   chosen: string | undefined,
   environment: Environment,
 ): Promise<string> {
-  const directory = chosen ?? (await defaultDirectory(name, environment));
+  const directory = await journalPath(name, chosen, environment);
   try {
     await mkdir(directory, { recursive: true, mode: 0o700 });
     return directory;

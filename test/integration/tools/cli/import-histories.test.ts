@@ -3,7 +3,7 @@
 // Each seed draws changes at the source, errors, interruptions, and growth and recoveries of this cluster,
 // between and during the runs. FUZZ_SEED is the first seed, and IMPORT_HISTORIES their number.
 
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
@@ -168,6 +168,8 @@ async function run(servers, flags) {
       environment,
       output,
     });
+    if (flags.includes('--dry-run'))
+      return { code, planned: (out.match(/.+/g) ?? []).map((line) => JSON.parse(line)) };
     const lines = (await readFile(join(directory, 'not-copied.jsonl'), 'utf8')).split('\n').filter(Boolean);
     return { code, ...JSON.parse(out), left: lines.map((line) => JSON.parse(line)) };
   } catch (error) {
@@ -286,6 +288,48 @@ test.each(SEEDS)('the history of seed %i', async (seed) => {
     }
   }
   await expectCompletion(servers);
+});
+
+/** The id, ETag and time of each version here, by a name that begins with its bucket and key. */
+async function versionsHere() {
+  const all = {};
+  for (const Bucket of source.buckets.keys()) {
+    const { Versions = [], DeleteMarkers = [] } =
+      (await storeOf(Bucket).listObjectVersions({ Bucket }).catch(absent)) ?? {};
+    for (const { Key, VersionId, ETag, LastModified } of [...Versions, ...DeleteMarkers])
+      all[`${Bucket}/${Key} ${VersionId}`] = `${ETag} ${LastModified}`;
+  }
+  return all;
+}
+
+test.each(SEEDS)('--dry-run changes nothing, and lists what the run does, with seed %i', async (seed) => {
+  const chance = new SeededChance(seed);
+  source = await new SourceModel(seed % 2 === 0, 5000).start();
+  addBucket({ chance: () => seed % 4 === 0 });
+  for (let round = 0; round < 5; round += 1) {
+    for (let count = 0; count < 4; count += 1) changeSource(chance);
+    const flags = round === 2 ? [] : ['--delete'];
+    const before = await versionsHere();
+    const { code, planned } = await run(nats.urls, [...flags, '--dry-run']);
+    expect([code, await versionsHere()]).toEqual([0, before]);
+    if (round === 0) expect(await readdir(folder)).toEqual(['go.toml']);
+    await run(nats.urls, flags);
+    const after = await versionsHere();
+    const keysOf = (one, isChanged) =>
+      Object.keys(one)
+        .filter(isChanged)
+        .map((name) => name.split(' ')[0])
+        .sort();
+    const listed = (action) =>
+      planned
+        .filter(({ Action }) => Action === action)
+        .map(({ Bucket, Key }) => `${Bucket}/${Key}`)
+        .sort();
+    expect(listed('copy')).toEqual(keysOf(after, (name) => !(name in before)));
+    expect(listed('remove')).toEqual(keysOf(before, (name) => !(name in after)));
+    const replaced = keysOf(before, (name) => name in after && after[name] !== before[name]);
+    expect(listed('replace')).toEqual(expect.arrayContaining(replaced));
+  }
 });
 
 describe('after a recovery of this cluster', () => {

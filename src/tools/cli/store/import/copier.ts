@@ -26,6 +26,10 @@ export interface CopierParts extends SenderParts {
   readonly overwrites: boolean;
 }
 
+/** What a dry run expects. `keep`: the object was written here, and the run fails if it differs. */
+export type Plan = 'copy' | 'replace' | 'keep';
+export type PlanParts = Pick<CopierParts, 'journal' | 'isImmutable' | 'overwrites'>;
+
 /** The local object, and what the journal remembers of it. */
 interface State {
   readonly here: Local | undefined;
@@ -47,6 +51,20 @@ export async function copyObject(
   return { kind: 'unchanged', dropsChecksum: known.dropsChecksum === true };
 }
 
+/** What `copyObject` would do, if anything. Like that, it notes that the source still lists the key. */
+export async function planObject(
+  parts: PlanParts,
+  target: Pick<Target, 'bucket'>,
+  entry: ListedEntry,
+  here: Local | undefined,
+): Promise<Plan | undefined> {
+  const known = knownCopy(parts.journal, target, here);
+  if (here === undefined) return 'copy';
+  if (known === undefined) return parts.overwrites ? 'replace' : 'keep';
+  await parts.journal.note(target.bucket, entry.key, known);
+  return isListedAlike(entry, here) || isUnchanged(parts, known, entry) ? undefined : 'replace';
+}
+
 /** Compares the listings of both sides. Returns undefined if they agree. */
 export function objectDifference(
   journal: Journal,
@@ -63,7 +81,11 @@ export const MISSING = 'it is missing here, probably written during the import; 
 export const DIFFERS = 'it differs here, probably changed during the import; run the import again';
 
 /** The journal entry applies only if the local object has not been replaced or deleted since. */
-export function knownCopy(journal: Journal, { bucket }: Target, here: Local | undefined): Copied | undefined {
+export function knownCopy(
+  journal: Journal,
+  { bucket }: Pick<Target, 'bucket'>,
+  here: Local | undefined,
+): Copied | undefined {
   if (here === undefined) return undefined;
   const remembered = journal.get(bucket, here.key);
   return remembered && localEtagOf(remembered) === here.etag ? remembered : undefined;
@@ -79,7 +101,7 @@ function isListedAlike({ etag, timeMs }: ListedEntry, here: Local | undefined): 
  * suffices alone, because some stores never change one of them.
  */
 function isUnchanged(
-  { isImmutable }: CopierParts,
+  { isImmutable }: PlanParts,
   known: Copied,
   { key, sizeBytes, etag, modifiedMs }: ListedEntry,
 ): boolean {

@@ -4,7 +4,16 @@
 
 import { compareVersionIds, composeVersionId, NULL_VERSION } from '../../../../base/core/ids.ts';
 import { systemClock } from '../../../../base/platform/clock.ts';
-import { changedHere, DIFFERS, knownCopy, MISSING, type CopierParts, type Outcome } from './copier.ts';
+import {
+  changedHere,
+  DIFFERS,
+  knownCopy,
+  MISSING,
+  type CopierParts,
+  type Outcome,
+  type Plan,
+  type PlanParts,
+} from './copier.ts';
 import type { CopiedVersion, Journal } from './journal.ts';
 import type { Local, LocalKey } from './local-listing.ts';
 import { sendObject } from './send-object.ts';
@@ -57,6 +66,31 @@ export async function copyVersion(
   return outcome;
 }
 
+/** What `copyVersion` would do, if anything. Like that, it notes that the source still lists the version. */
+export async function planVersion(
+  parts: PlanParts,
+  target: Pick<Target, 'bucket'>,
+  version: SourceVersion,
+  local: LocalKey,
+): Promise<Plan | undefined> {
+  const { journal } = parts;
+  const state = await stateOf(journal, target, version, local);
+  const { id, here } = state;
+  const hiding = parts.overwrites ? hidingVersion(version, state, local) : undefined;
+  const isSettled = state.isCopied && (hiding === undefined || isImported(journal, target, hiding));
+  let plan: Plan = 'copy';
+  if (here !== undefined && version.versionId === NULL_VERSION)
+    plan = mayReplace(parts, target, version, here) ? 'replace' : 'keep';
+  const { key, etag, timeMs } = version;
+  await journal.noteVersion(target.bucket, key, nameOf(version, id), {
+    id,
+    etag,
+    timeMs,
+    localEtag: here?.etag ?? '',
+  });
+  return isSettled ? undefined : plan;
+}
+
 /** Compares the listings of both sides. Returns undefined if they agree. */
 export async function versionDifference(
   journal: Journal,
@@ -86,7 +120,7 @@ export async function hasCopy(
 
 async function stateOf(
   journal: Journal,
-  { bucket }: Target,
+  { bucket }: Pick<Target, 'bucket'>,
   version: SourceVersion,
   local: LocalKey,
 ): Promise<State> {
@@ -131,13 +165,18 @@ function hasSameContent(here: Local, version: SourceVersion): boolean {
 }
 
 /** Whether the journal has this version, object or delete marker as a copy. */
-export function isImported(journal: Journal, target: Target, here: Local): boolean {
+export function isImported(journal: Journal, target: Pick<Target, 'bucket'>, here: Local): boolean {
   if (journal.version(target.bucket, here.key, here.versionId)?.localEtag === here.etag) return true;
   // An earlier import copied the key before the bucket had versions.
   return here.versionId === NULL_VERSION && knownCopy(journal, target, here) !== undefined;
 }
 
-function mayReplace(parts: CopierParts, target: Target, version: SourceVersion, here: Local): boolean {
+function mayReplace(
+  parts: PlanParts,
+  target: Pick<Target, 'bucket'>,
+  version: SourceVersion,
+  here: Local,
+): boolean {
   return parts.overwrites || hasSameContent(here, version) || isImported(parts.journal, target, here);
 }
 

@@ -77,17 +77,23 @@ async function handleCopy(
   return false;
 }
 
-async function listIfHidden(
-  { bucket, copiesVersions }: Target,
+/** The current version of a key that MinIO still has, but has not listed in this run. */
+export async function hiddenAtSource(
+  { bucket, copiesVersions }: Pick<Target, 'bucket' | 'copiesVersions'>,
   key: string,
-  { source, journal, items }: DeletionParts,
-): Promise<boolean> {
-  if (!source.isMinio || !key.includes('/') || journal.hasListedVersion(bucket, key)) return false;
+  { source, journal }: Pick<DeletionParts, 'source' | 'journal'>,
+): ReturnType<S3Source['current']> {
+  if (!source.isMinio || !key.includes('/') || journal.hasListedVersion(bucket, key)) return undefined;
   const current = await source.current(bucket, key);
-  if (current === undefined || (current.isMarker && !copiesVersions)) return false;
+  return current?.isMarker === true && !copiesVersions ? undefined : current;
+}
+
+async function listIfHidden(target: Target, key: string, parts: DeletionParts): Promise<boolean> {
+  const current = await hiddenAtSource(target, key, parts);
+  if (current === undefined) return false;
   const reason = current.isMarker ? `${HIDDEN}. Its current version there is a delete marker` : HIDDEN;
-  await items.list(
-    { subject: { Bucket: bucket, Key: key }, item: ITEM.hiddenKey, state: current.etag },
+  await parts.items.list(
+    { subject: { Bucket: target.bucket, Key: key }, item: ITEM.hiddenKey, state: current.etag },
     reason,
   );
   return true;

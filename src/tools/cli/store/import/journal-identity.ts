@@ -14,7 +14,7 @@ import { s3ErrorOf } from '../../../../contracts/s3-error-of.ts';
 import type { CallContext } from '../../../../net/bus/rpc/operation.ts';
 import type { Client } from '../../../../net/client/client.ts';
 import type { Environment } from '../../../../net/client/environment.ts';
-import { journalDirectories, journalDirectory } from '../journal-directory.ts';
+import { journalDirectories, journalDirectory, journalPath } from '../journal-directory.ts';
 import { retrying } from './failures.ts';
 import type { ImportOptions } from './import-options.ts';
 import type { Journal } from './journal.ts';
@@ -37,7 +37,7 @@ interface Destination {
  * not identify buckets, and are found by their name, which has a digest of the addresses at that time.
  */
 export async function findJournal(
-  { state, endpoint }: Pick<ImportOptions, 'state' | 'endpoint'>,
+  { state, endpoint, 'dry-run': isDryRun }: Pick<ImportOptions, 'state' | 'endpoint' | 'dry-run'>,
   destination: Destination,
   environment: Environment,
 ): Promise<string> {
@@ -45,14 +45,15 @@ export async function findJournal(
   const nameFor = (servers: readonly string[]): string =>
     prefix + hash('sha256', `${endpoint.origin} ${servers.join()}`).slice(0, 8);
   const name = nameFor(destination.servers);
-  if (state !== undefined) return journalDirectory(name, state, environment);
+  const choose = isDryRun === true ? journalPath : journalDirectory;
+  if (state !== undefined) return choose(name, state, environment);
   const all = await journalDirectories(undefined, environment);
   const existing = all.filter((directory) => basename(directory).startsWith(prefix));
   const named = [name, ...selectionsOf(destination.servers).map(nameFor)].flatMap((one) =>
     existing.filter((directory) => basename(directory) === one),
   );
   const known = await withMostBuckets([...new Set([...named, ...existing])], endpoint, destination);
-  return journalDirectory(name, known ?? named[0], environment);
+  return choose(name, known ?? named[0], environment);
 }
 
 /** Records which bucket the journal describes. What it knows of the settings of another one is dropped. */

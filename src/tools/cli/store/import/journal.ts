@@ -9,10 +9,12 @@
 
 import { createHash } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
 import { open, type Database, type RootDatabase } from 'lmdb';
 import { openWithLockInMemory } from '../../../../base/platform/lmdb-lock.ts';
 import { NULL_VERSION } from '../../../../base/core/ids.ts';
 import { systemClock } from '../../../../base/platform/clock.ts';
+import { pathExists } from '../../../../base/platform/if-exists.ts';
 import { settled } from '../../../../base/platform/task.ts';
 import type { MethodOutput } from '../../../../net/client/index.ts';
 import { uniquePartOf } from './version-ids.ts';
@@ -142,6 +144,23 @@ export class Journal {
     await journal.#about.put(RUN, journal.#run);
     await journal.#failed.clearAsync();
     return journal;
+  }
+
+  /** Opens a copy in the empty directory `scratch`. An import may have the original open meanwhile. */
+  static async openCopy(directory: string, scratch: string): Promise<Journal> {
+    if (pathExists(join(directory, 'data.mdb'))) {
+      const environment = { path: directory, noSubdir: false, readOnly: true };
+      const [original, copy] = openWithLockInMemory(
+        environment,
+        (location) =>
+          [
+            open({ ...location, maxDbs: 9, readOnly: true }),
+            location.noSubdir ? join(scratch, 'data.mdb') : scratch,
+          ] as const,
+      );
+      await original.backup(copy, false).finally(() => original.close());
+    }
+    return Journal.open(scratch);
   }
 
   /** Names the current history of this cluster. Undefined if it has never gone back, or does not say. */

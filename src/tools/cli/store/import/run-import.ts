@@ -27,6 +27,7 @@ import { findJournal, historyOf, noteDestination } from './journal-identity.ts';
 import { ListedItems } from './listed-items.ts';
 import { creationOf, noteMinioBucket } from './minio-buckets.ts';
 import { otherBuckets, planBuckets, type Owned, type PlannedBucket } from './plan-buckets.ts';
+import { previewImport } from './preview-import.ts';
 import type { S3Source } from './s3-source.ts';
 import { findSourceDefaults } from './source-defaults.ts';
 
@@ -54,12 +55,25 @@ export async function runImport({
     const creations = (bucket: PlannedBucket): Promise<string | undefined> =>
       creationOf(stores(bucket), bucket.name);
     const destination = { servers: target.servers, buckets, creationOf: creations };
-    journal = await Journal.open(await findJournal(options, destination, environment));
+    const directory = await findJournal(options, destination, environment);
+    const { client } = connected;
+    if (options['dry-run'] === true) {
+      const history = (bucket: PlannedBucket): Promise<string | undefined> =>
+        historyOf(client, callerOf(bucket, target), bucket.name);
+      await previewImport(buckets, directory, {
+        source,
+        options,
+        output,
+        storeOf: stores,
+        historyOf: history,
+      });
+      return EXIT.ok;
+    }
+    journal = await Journal.open(directory);
     const { origin } = options.endpoint;
     output.log(
       `${counted(buckets.length, 'bucket')} from ${origin}; what is copied is noted in ${journal.directory}`,
     );
-    const { client } = connected;
     return await copyAll(buckets, stores, { client, source, options, output, journal, environment, target });
   } catch (error) {
     stopIfFatal(error);
@@ -113,9 +127,7 @@ async function copyAll(
     onOpened: async (name: string) => {
       const owner = ownerOf(name);
       await noteDestination(journal, options.endpoint, name, await creationOf(storeOf(owner), name));
-      const [accountId, { principalArn }] = [owner.account ?? target.accountId, target];
-      const caller = { ...(accountId && { accountId }), ...(principalArn && { principalArn }) };
-      journal.follow(await historyOf(client, caller, name));
+      journal.follow(await historyOf(client, callerOf(owner, target), name));
     },
     onOnlyCopies: async (name: string) => {
       const owner = ownerOf(name);
@@ -139,6 +151,11 @@ async function copyAll(
     await report.end();
   }
   return report.failed > 0 ? EXIT.failed : EXIT.ok;
+}
+
+function callerOf({ account }: Owned, target: Target): Parameters<typeof historyOf>[1] {
+  const [accountId, { principalArn }] = [account ?? target.accountId, target];
+  return { ...(accountId && { accountId }), ...(principalArn && { principalArn }) };
 }
 
 function noteLimits({ source, report, items, objectsOnly, rechecksTags }: ImportParts): void {
