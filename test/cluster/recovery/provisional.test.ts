@@ -130,6 +130,11 @@ test('a machine that joins holds too, and accepting the orphans allows nothing e
 test('a completed upload has its locks, and neither hides nor replaces a later object', async () => {
   const refusal = async () => (await first.predastore('recover', 'accept', '--yes')).stderr;
   expect(await refusal()).toContain('Complete or abort them first');
+  const { uploads } = await first.json('recovery', 'status');
+  const preview = (...line) => first.json('recovery', ...line, '--dry-run');
+  expect((await preview('abort', '--upload', uploads[1].upload_id)).selected).toEqual([uploads[1]]);
+  expect((await preview('complete', '--all')).selected).toEqual(uploads);
+  expect(await preview('accept', '--keep-uploads')).toMatchObject({ provisional: true, uploads });
   expect(await second.predastore('recover', 'complete', '--all', '--yes')).toMatchObject({
     code: 1,
     stdout: expect.stringContaining('1 upload completed; 2 kept'),

@@ -44,9 +44,8 @@ export function recovery(input: Input<typeof RECOVERY>): Promise<number> {
     return withCalls(input, async (calls) => printExpiring(await clusterOf(calls), flags));
   return printOutcome(input, async (calls) => {
     const cluster = await clusterOf(calls);
-    if (flags['dry-run'] === true) return status(cluster);
     if (endsUploads) return endUploads(cluster, subcommand, flags);
-    return subcommand === 'accept' ? accept(cluster, flags) : status(cluster);
+    return subcommand === 'accept' && flags['dry-run'] !== true ? accept(cluster, flags) : status(cluster);
   });
 }
 
@@ -69,7 +68,7 @@ async function ask({ calls, node }: Cluster, request: RequestOf<'AdminRecovery'>
   return answer.result;
 }
 
-async function status(cluster: Cluster): Promise<Outcome> {
+async function status(cluster: Cluster): Promise<Outcome & { readonly json: object }> {
   const { calls, nodes, state } = cluster;
   const answers = await Promise.all(nodes.map((node) => search(calls, node, 'node')));
   const silent = nodes.filter((_node, at) => typeof answers[at] === 'string');
@@ -170,6 +169,12 @@ async function endUploads(cluster: Cluster, action: 'complete' | 'abort', flags:
     action === 'complete' && flags.all === true && one.left_open !== undefined;
   const skipped = listed.filter(isSkipped);
   const chosen = chosenUploads(listed, flags).filter((one) => !isSkipped(one));
+  if (flags['dry-run'] === true) {
+    const { json, lines } = await status(cluster);
+    const planned = chosen.toReversed().map((one) => `would ${action}  ${uploadLine(one, undefined)}`);
+    const total = `The command would try to ${action} ${counted(chosen.length, 'upload')}. Nothing was changed.`;
+    return { json: { ...json, selected: chosen }, lines: [...lines, ...planned, total] };
+  }
   const [verb, done] = action === 'abort' ? ['Permanently remove', 'aborted'] : ['Complete', 'completed'];
   const locked = chosen.filter((one) => one.locked).length;
   if (flags.yes !== true && chosen.length > 0)

@@ -10,6 +10,7 @@ const SELECTION = {
   '--upload ID...': 'this reopened upload',
   '--all': 'every reopened upload',
   ...CONFIRMATION,
+  '--dry-run': 'only show the report, and the selected uploads',
 } as const;
 
 export const RECOVERY = {
