@@ -1,7 +1,15 @@
 // `predastore reset` on machines that have joined and never started.
 
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/base/core/ids.ts';
@@ -53,7 +61,7 @@ test('a reset deletes its present and earlier keys, and does not begin beside an
   const data = dataDirectoryOf(basePath, nodeId(id));
   await writeLayoutCopy(data, { ...readLayoutCopy(data, loadConfig(configFile)), removed: [id] });
   const command = [PREDASTORE, 'reset', '--yes', '--config-dir', directory];
-  const reset = () => spawnSync(process.execPath, command, { encoding: 'utf8' });
+  const reset = (...more) => spawnSync(process.execPath, [...command, ...more], { encoding: 'utf8' });
   const keyFile = join(directory, 'encryption.key');
   const backup = `${directory}-backup/encryption.key`;
   const nested = join(directory, 'other-node', 'encryption.key');
@@ -70,7 +78,11 @@ test('a reset deletes its present and earlier keys, and does not begin beside an
   expect(reset()).toMatchObject({ status: 1, stderr: expect.stringContaining(`: ${misnamed}, ${nested}. `) });
   expect(readdirSync(directory)).toEqual(before);
   for (const file of [misnamed, nested]) rmSync(file);
+  const { paths } = JSON.parse(reset('--dry-run', '--json').stdout);
+  expect(paths).toEqual(expect.arrayContaining([keyFile, data]));
+  expect(paths.filter((path) => existsSync(path))).toEqual(paths);
   expect(reset()).toMatchObject({ status: 0 });
+  expect(paths.filter((path) => existsSync(path))).toEqual([]);
   expect(readdirSync(directory).sort()).toEqual(['backup', 'other-node', 'password']);
   expect(readdirSync(dirname(backup))).toEqual(['encryption.key']);
 }, 120_000);
