@@ -18,6 +18,7 @@ import { LogOutput } from '../base/platform/log-output.ts';
 import { replaceEarlierFlags } from '../base/platform/process-flags.ts';
 import { releaseText, RUNNING_RELEASE } from '../base/platform/version.ts';
 import { mayPass } from '../base/core/passing-condition.ts';
+import { exitProcess, isNotRead, runAsCommand, runsAsCommand } from '../base/platform/exit.ts';
 
 const MISUSES: readonly string[] = ['invalid-config', 'invalid-key-file'];
 /** The first word of a command line that was written for MinIO. */
@@ -47,8 +48,10 @@ async function main(line: readonly string[]): Promise<number> {
   const { args, notices, isOfMinio } = await commandLineOf(line);
   const [name, command] = Object.entries(S3D_COMMANDS).find(([word]) => word === args[0]) ?? [];
   const load = Object.entries(S3D_HANDLERS).find(([word]) => word === name)?.[1];
+  if (command !== undefined) runAsCommand('s3d');
   const { flags, warnings } = parseS3dFlags(args.slice(command === undefined ? 0 : 1), command);
   if (load !== undefined) printWarnings(warnings);
+  if (command === undefined && (flags['help'] === true || flags['version'] === true)) runAsCommand('s3d');
   if (flags['help'] === true) say(...helpOf(name, command).split('\n'));
   else if (flags['version'] === true) say(`s3d ${releaseText(RUNNING_RELEASE)}`);
   else {
@@ -77,12 +80,14 @@ function isMisuse(error: unknown): boolean {
   return !(mayPass(error) && isSystemdService());
 }
 
-main(process.argv.slice(2)).then(
-  (code) => process.exit(code),
-  (error: unknown) => {
-    // The message may end with the last lines of nats-server's log.
-    const line = textFor(process.stderr, `s3d: ${messageOf(error)}`.split('\n'));
-    new LogOutput('stderr').write(isJournal(process.stderr.fd) ? withPriority(line) : line);
-    process.exit(isMisuse(error) ? EXIT.misused : EXIT.failed);
-  },
-);
+function printFailure(error: unknown): void {
+  // The message may end with the last lines of nats-server's log.
+  const lines = textFor(process.stderr, `s3d: ${messageOf(error)}`.split('\n'));
+  const text = isJournal(process.stderr.fd) ? withPriority(lines) : lines;
+  new LogOutput('stderr').write(text);
+}
+
+main(process.argv.slice(2)).then(exitProcess, (error: unknown) => {
+  if (!(runsAsCommand() && isNotRead(error))) printFailure(error);
+  exitProcess(isMisuse(error) ? EXIT.misused : EXIT.failed);
+});

@@ -19,6 +19,7 @@ import type { Runtime } from '../base/platform/runtime.ts';
 import type { SocketStore } from '../base/platform/socket-store.ts';
 import { supervise } from '../base/platform/task.ts';
 import { installedRelease, releaseText, RUNNING_RELEASE } from '../base/platform/version.ts';
+import { exitProcess } from '../base/platform/exit.ts';
 import { NodeAccessError, readEnvironment } from '../cluster/enrollment/installed-node.ts';
 import { NatsSupervisor } from '../cluster/nats-server/nats-supervisor.ts';
 import type { NodeSettings } from '../contracts/config/node-settings.ts';
@@ -149,8 +150,8 @@ export class RestartableNodes implements ProcessControl, Omit<RunningNode, 'stop
       logger.info('starting the installed release', { ...installedRelease() });
       await this.#endpoint.close();
       // Node.js passes no socket on to the next program, and systemd passes them only to a new process.
-      if (this.#sockets !== undefined) process.exit(EXIT_TO_RESTART);
-      restartProgram?.(process.execArgv, this.#sources.environment);
+      if (this.#sockets !== undefined) exitProcess(EXIT_TO_RESTART);
+      else restartProgram?.(process.execArgv, this.#sources.environment);
     } catch (error) {
       logger.error('cannot start the installed release', { error });
     }

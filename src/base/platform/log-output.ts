@@ -6,10 +6,13 @@
 //   O2. A pipe, a socket or a terminal is written without blocking. A blocked write would hang the exit even
 //       in the thread pool, because Node.js joins those threads.
 //   O3. An exit writes what remains, and waits a limited time for a slow reader.
+//
+// These hold for a node. The log of a command is part of its output, all of which is delivered (exit.ts).
 
 import { constants, fstatSync, openSync, write, writeSync } from 'node:fs';
 import { systemCodeOf, undefinedOn } from '../core/errors.ts';
 import { systemClock } from './clock.ts';
+import { runsAsCommand } from './exit.ts';
 
 type StreamName = 'stdout' | 'stderr';
 
@@ -26,6 +29,7 @@ const NOTHING = Buffer.alloc(0);
 export class LogOutput {
   /** Called with the number of dropped lines when there is room again. */
   onDropped: ((lines: number) => void) | undefined;
+  readonly #name: StreamName;
   readonly #descriptor: number;
   readonly #mayBlock: boolean;
   /** What is being written. */
@@ -38,6 +42,7 @@ export class LogOutput {
 
   constructor(name: StreamName) {
     const descriptor = nonBlockingDescriptorOf(name);
+    this.#name = name;
     this.#descriptor = descriptor ?? DESCRIPTORS[name];
     this.#mayBlock = descriptor === undefined;
     process.on('exit', () => this.#finish());
@@ -49,6 +54,10 @@ export class LogOutput {
 
   /** `text` ends with a line break. */
   write(text: string): void {
+    if (runsAsCommand()) {
+      process[this.#name].write(text);
+      return;
+    }
     if (this.#waitingCharacters >= WAITING_CHARACTERS_MAX) {
       this.#dropped += 1;
       return;

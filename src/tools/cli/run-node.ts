@@ -23,6 +23,7 @@ import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { ResolvedSettings } from './s3d-settings.ts';
 import { EXIT } from './command.ts';
 import { isSystemdService } from '../../base/platform/journal.ts';
+import { exitProcess } from '../../base/platform/exit.ts';
 import { emptyDirectoryNotices, requireLateResources } from '../../node/late-resources.ts';
 import { waitForMachine } from './wait-for-machine.ts';
 
@@ -138,7 +139,7 @@ function signalled(): Promise<NodeJS.Signals> {
   return new Promise((resolve) => {
     let asked = false;
     const listen = (signal: NodeJS.Signals): void => {
-      if (asked) process.exit(EXIT.failed);
+      if (asked) exitProcess(EXIT.failed);
       asked = true;
       resolve(signal);
     };
@@ -153,7 +154,7 @@ function exitOnBugs(logger: Logger): void {
     // The logger omits the stack of an expected error, but nothing has caught this one.
     const stack = error instanceof Error && isExpected(error) ? error.stack : undefined;
     logger.error(what, { error, stack });
-    process.exit(EXIT.failed);
+    exitProcess(EXIT.failed);
   };
   process.on('uncaughtException', end('uncaught exception'));
   process.on('unhandledRejection', end('unhandled rejection'));

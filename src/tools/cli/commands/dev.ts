@@ -97,7 +97,9 @@ async function watch(cluster: LocalCluster, interrupted: AbortSignal, flags: Fla
     const line = describeCluster(nodes, perSecond);
     const ready = nodes.filter((node) => node.ready).map(({ id }) => id);
     if (isTerminal) drawLine(process.stdout, line);
-    else reportEvent(flags, { event: 'status', ready_nodes: ready, requests_per_second: perSecond }, [line]);
+    // Waiting for a stalled reader would keep Ctrl-C from stopping the nodes.
+    else if (!process.stdout.writableNeedDrain)
+      reportEvent(flags, { event: 'status', ready_nodes: ready, requests_per_second: perSecond }, [line]);
     await systemClock.sleep(intervalMs, interrupted);
   }
   await watcher.close();

@@ -10,6 +10,7 @@ import { isS3Error } from '../../../contracts/s3-errors.ts';
 import { present } from '../../../base/core/assert.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
+import { outputDelivered } from '../../../base/platform/exit.ts';
 import type { SNAPSHOT } from '../declarations/snapshot.ts';
 import type { Input } from '../input.ts';
 import { EXIT, report, reportEvent } from '../command.ts';
@@ -113,6 +114,7 @@ async function run(
       draw('');
       warnOfHold(page);
       onPage(withDecodedKeys(page));
+      await outputDelivered();
       draw(
         `${target}: ${request.DryRun === true ? 'compared' : 'processed'} ${counted(countOf(totals), 'changed key')}`,
       );

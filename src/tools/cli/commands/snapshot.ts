@@ -4,6 +4,7 @@
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { counted } from '../../../base/core/amounts.ts';
+import { outputDelivered } from '../../../base/platform/exit.ts';
 import type { SNAPSHOT } from '../declarations/snapshot.ts';
 import type { Input } from '../input.ts';
 import { EXIT, misuse, report, reportEvent } from '../command.ts';
@@ -103,6 +104,7 @@ function diff(input: SnapshotInput): Promise<number> {
         const name = page.EncodingType === 'url' ? decodeURIComponent(change.Key) : change.Key;
         reportEvent(flags, { ...change, Key: name }, [`${MARKS[change.Type]} ${onOneLine(name)}`]);
       }
+      await outputDelivered();
     }
     return EXIT.ok;
   });

@@ -5,6 +5,7 @@ import { bytesText } from '../../../base/core/amounts.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { nodeList } from '../../../cluster/health/phrases.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
+import { outputDelivered } from '../../../base/platform/exit.ts';
 import type { TOP } from '../declarations/monitoring.ts';
 import type { Input } from '../input.ts';
 import { reportEvent, say } from '../command.ts';
@@ -47,6 +48,7 @@ export async function top(input: Input<typeof TOP>): Promise<number> {
       const rates = before && ratesOf(before, now);
       if (rates && input.flags.json === true) reportEvent(input.flags, documentOf(nodes, rates), []);
       else if (rates) draw([...screenOf(nodes, rates), ...past]);
+      await outputDelivered();
       // Rates need two samples, so the first refresh comes early.
       await systemClock.sleep(
         before === undefined ? Math.min(1_000, intervalMs) : intervalMs,

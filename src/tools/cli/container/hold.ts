@@ -4,6 +4,7 @@
 import { messageOf } from '../../../base/core/errors.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { createLogger } from '../../../base/platform/json-logger.ts';
+import { exitProcess } from '../../../base/platform/exit.ts';
 import { EXIT, type Flags } from '../command.ts';
 import { prepareForRecovery, STOP_SIGNALS } from './prepare-volume.ts';
 import { RECOVERY_PAGE } from './surviving-disks.ts';
@@ -17,7 +18,7 @@ export async function hold(
   flags: Flags,
   environment: NodeJS.ProcessEnv,
 ): Promise<never> {
-  for (const signal of STOP_SIGNALS) process.on(signal, () => process.exit(EXIT.ok));
+  for (const signal of STOP_SIGNALS) process.on(signal, () => exitProcess(EXIT.ok));
   const logger = createLogger('info', { part: 'hold' });
   // The operator needs the container most if its volume is unusable.
   const notices =

@@ -11,6 +11,7 @@ import { join } from 'node:path';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { loadMasterKey } from '../../../base/platform/master-key.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
+import { exitProcess } from '../../../base/platform/exit.ts';
 import { NODE_FILES, SYSTEM_DIRECTORIES } from '../../../cluster/enrollment/installed-node.ts';
 import { DEFAULT_NODE, FIRST_KEY, setUpFirstNode } from '../../../cluster/enrollment/setup/first-node.ts';
 import { NodeSetup } from '../../../cluster/enrollment/setup/node-setup.ts';
@@ -40,7 +41,7 @@ export async function prepareVolume(
   environment: NodeJS.ProcessEnv,
 ): Promise<ResolvedSettings> {
   // The kernel drops a signal for which the first process of a container has no handler.
-  const exit = (): never => process.exit(EXIT.ok);
+  const exit = (): void => exitProcess(EXIT.ok);
   for (const signal of STOP_SIGNALS) process.on(signal, exit);
   try {
     const directories = volume.hasMinioCommand ? await bucketDirectoriesOf(volume) : [];

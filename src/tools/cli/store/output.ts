@@ -3,6 +3,7 @@
 
 import { jsonText } from '../json-output.ts';
 import { drawLine, printMessage, textFor } from '../terminal.ts';
+import { outputDelivered } from '../../../base/platform/exit.ts';
 
 export interface Output {
   /** Results are JSON lines. */
@@ -22,10 +23,13 @@ export function processOutput(json: boolean, quiet: boolean): Output {
   return {
     json,
     isTerminal: stderr.isTTY && !quiet,
-    write: (bytes) =>
-      new Promise((resolve, reject) => {
+    write: async (bytes) => {
+      await new Promise<void>((resolve, reject) => {
         stdout.write(bytes, (error) => (error == null ? resolve() : reject(error)));
-      }),
+      });
+      // The messages between the results must not pile up either.
+      if (stderr.writableNeedDrain) await outputDelivered();
+    },
     log: (line) => {
       if (!quiet) printMessage(line);
     },

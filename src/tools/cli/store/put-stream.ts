@@ -8,6 +8,7 @@ import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { messageOf, systemCodeOf } from '../../../base/core/errors.ts';
 import { MIB, MULTIPART_PARTS_MAX } from '../../../base/core/limits.ts';
+import { exitBySignal } from '../../../base/platform/exit.ts';
 import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
 import { deliveriesOf } from '../../../features/events/event-targets.ts';
 import { CommandError, EXIT } from '../command.ts';
@@ -214,8 +215,8 @@ async function deferringSignals<T>(work: (signal: AbortSignal) => Promise<T>): P
   } catch (error) {
     const [name] = received;
     if (name === undefined) throw error;
-    // A shell stops its script only if the signal has ended the command. Process 1 survives this call.
-    process.kill(process.pid, name);
+    // A shell stops its script only if the signal has ended the command.
+    await exitBySignal(name);
     throw new CommandError(128 + constants.signals[name], `${name} has interrupted the upload.`, error);
   }
 }
