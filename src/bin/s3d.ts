@@ -5,7 +5,8 @@
 // Exit codes: 0 after a graceful shutdown, 1 after a runtime failure, 2 for invalid flags, configuration or
 // key files. A restart into another release under systemd ends with 75 (node/restartable-nodes.ts).
 
-import { EXIT, say, type Subcommand } from '../tools/cli/command.ts';
+import { emptySelector } from '../tools/cli/cluster-selectors.ts';
+import { EXIT, say, type Flags, type Subcommand } from '../tools/cli/command.ts';
 import { printMessage, textFor } from '../tools/cli/terminal.ts';
 import { flagsOfFirstProcess } from '../tools/cli/container/running-s3d.ts';
 import type { CommandLine } from '../tools/cli/container/minio-command.ts';
@@ -45,31 +46,42 @@ function printWarnings(warnings: readonly string[]): void {
 
 async function main(line: readonly string[]): Promise<number> {
   replaceEarlierFlags();
-  const { args, notices, isOfMinio } = await commandLineOf(line);
+  const parsed = await commandLineOf(line);
+  const { args } = parsed;
   const [name, command] = Object.entries(S3D_COMMANDS).find(([word]) => word === args[0]) ?? [];
   const load = Object.entries(S3D_HANDLERS).find(([word]) => word === name)?.[1];
   if (command !== undefined) runAsCommand('s3d');
   const { flags, warnings } = parseS3dFlags(args.slice(command === undefined ? 0 : 1), command);
   if (load !== undefined) printWarnings(warnings);
-  if (command === undefined && (flags['help'] === true || flags['version'] === true)) runAsCommand('s3d');
+  if (flags['help'] !== true && flags['version'] !== true)
+    return run(flags, { ...parsed, notices: [...parsed.notices, ...warnings] }, load);
+  if (command === undefined) runAsCommand('s3d');
   if (flags['help'] === true) say(...helpOf(name, command).split('\n'));
-  else if (flags['version'] === true) say(`s3d ${releaseText(RUNNING_RELEASE)}`);
-  else {
-    const { selectVolume } = await import('../tools/cli/container/volume-location.ts');
-    const volume = await selectVolume(flags, process.env, isOfMinio);
-    const { resolveSettings } = await import('../tools/cli/s3d-settings.ts');
-    if (load !== undefined) return (await load())(resolveSettings(flags, process.env).settings, flags);
-    if (isOn(firstOf(sourcesOf(flags, process.env), (source) => source('hold'))?.text))
-      return (await import('../tools/cli/container/hold.ts')).hold(volume, flags, process.env);
-    const prepared =
-      volume === undefined
-        ? undefined
-        : await (
-            await import('../tools/cli/container/prepare-volume.ts')
-          ).prepareVolume(volume, flags, process.env);
-    const { runNode } = await import('../tools/cli/run-node.ts');
-    await runNode(() => prepared ?? resolveSettings(flags, process.env), [...notices, ...warnings]);
-  }
+  else say(`s3d ${releaseText(RUNNING_RELEASE)}`);
+  return EXIT.ok;
+}
+
+/** Runs the maintenance command that `load` imports, or else the node. */
+async function run(
+  flags: Flags,
+  { notices, isOfMinio }: CommandLine,
+  load: (typeof S3D_HANDLERS)[keyof typeof S3D_HANDLERS] | undefined,
+): Promise<number> {
+  if (flags['config-dir'] === '') throw emptySelector('--config-dir');
+  const { selectVolume } = await import('../tools/cli/container/volume-location.ts');
+  const volume = await selectVolume(flags, process.env, isOfMinio);
+  const { resolveSettings } = await import('../tools/cli/s3d-settings.ts');
+  if (load !== undefined) return (await load())(resolveSettings(flags, process.env).settings, flags);
+  if (isOn(firstOf(sourcesOf(flags, process.env), (source) => source('hold'))?.text))
+    return (await import('../tools/cli/container/hold.ts')).hold(volume, flags, process.env);
+  const prepared =
+    volume === undefined
+      ? undefined
+      : await (
+          await import('../tools/cli/container/prepare-volume.ts')
+        ).prepareVolume(volume, flags, process.env);
+  const { runNode } = await import('../tools/cli/run-node.ts');
+  await runNode(() => prepared ?? resolveSettings(flags, process.env), notices);
   return EXIT.ok;
 }
 

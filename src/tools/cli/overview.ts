@@ -49,6 +49,10 @@ same, also for commands without this argument.`,
   28,
 )}
 
+--nats also replaces the servers of 1 and 2, and so does PREDASTORE_NATS unless the variables hold the key of
+another cluster. An empty DIR, CLUSTER or URL is an error, and an empty variable counts as unset. It is also an
+error to give both 1 and 2, or a CLUSTER whose files PREDA_DIR should hold if it holds another cluster.
+
 For another machine, \`predastore client-key --role operator FILE\` writes a key and prints the variables to set
 there. With that key, neither the configuration nor the encryption key has to leave the nodes. Without --role,
 the key is for objects only.

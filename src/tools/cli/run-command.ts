@@ -3,12 +3,14 @@
 
 import { present } from '../../base/core/assert.ts';
 import { withAccountIds } from './account-options.ts';
+import { namesCluster, refuseUnclearSelection, type Selection } from './cluster-selectors.ts';
 import { COMMANDS } from './command-table.ts';
-import { EXIT, say } from './command.ts';
+import { EXIT, say, type Command } from './command.ts';
 import type { Context } from './input.ts';
 import { checkOptions } from './option-rules.ts';
 import { helpAbout } from './overview.ts';
 import { parseCommand } from './parse-command.ts';
+import { ACCESS, STORE } from './shared-options.ts';
 import { printMessage } from './terminal.ts';
 
 const HELP_FLAGS = ['--help', '-h'];
@@ -26,7 +28,16 @@ export async function runCommand(line: readonly string[], context: Context): Pro
   const called = `predastore ${parsed.name} ${parsed.subcommand}`.trimEnd();
   for (const warning of checkOptions(called, command, parsed))
     printMessage(`predastore: warning: ${warning}`);
+  refuseUnclearSelection(parsed);
+  if (usesDefaultCluster(command, parsed, context))
+    (await import('./commands/cluster-notices.ts')).printClusterNotices(parsed, context.environment);
   const input = { ...context, ...parsed, flags: await withAccountIds(command, parsed, context) };
   // `input` was parsed with the declaration that the handler's parameter type is derived from.
   return (await command.load())(input as never);
+}
+
+/** Whether the command connects to a cluster that neither its line nor a client's own settings name. */
+function usesDefaultCluster({ shared }: Command, selection: Selection, { environment }: Context): boolean {
+  if (namesCluster(selection) || selection.flags['own'] === true) return false;
+  return shared === ACCESS || (shared === STORE && (environment['NATS_URL'] ?? '') === '');
 }

@@ -4,6 +4,7 @@ import type { ReplyOf } from '../../../contracts/operations.ts';
 import { withoutUndefined } from '../../../contracts/config/schema.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
 import type { Environment } from '../../../net/client/environment.ts';
+import { shareServer } from '../cluster-selectors.ts';
 import { misuse, notFound, suggest } from '../command.ts';
 import { clusterAccess, hasClusterLogin, type AccessInput } from './cluster-access.ts';
 import { allPages, NodeCalls } from './node-calls.ts';
@@ -70,10 +71,8 @@ export function operatorOfStore(
   const keys = withoutUndefined({ 'encryption-key-file': encryptionKey, 'cluster-key-file': clusterKey });
   const input = { flags: { ...keys, ...withoutUndefined({ 'config-dir': configDir }) }, cluster: undefined };
   const given = nats ?? (configDir === undefined ? environment['NATS_URL'] : undefined) ?? '';
-  const addressOf = (url: string): string => url.trim().replace(/^\w+:\/\//, '');
   if (given === '' || !hasClusterLogin(input)) return input;
-  const known = clusterAccess(input).natsUrls.map(addressOf);
-  if (given.split(',').some((url) => known.includes(addressOf(url)))) return input;
+  if (shareServer(given.split(','), clusterAccess(input).natsUrls)) return input;
   throw misuse(
     "the NATS servers of this command are not those of this machine's cluster, so the name of the account cannot be looked up. Give its 12 digits.",
   );

@@ -29,11 +29,20 @@ import {
 import type { LocalCluster } from '../local/local-cluster.ts';
 import type { OPERATOR } from '../shared-options.ts';
 import type { Input } from '../input.ts';
+import { namesCluster, shareServer } from '../cluster-selectors.ts';
 import { misuse } from '../command.ts';
-import { chosenDirectory, clusterDirectory, clusterNamed, isUsualClusterRunning } from './clusters.ts';
+import {
+  chosenDirectory,
+  clusterDirectory,
+  clusterNamed,
+  clusterWithFiles,
+  isUsualClusterRunning,
+} from './clusters.ts';
 import { clusterOfNode, defaultNode } from './default-node.ts';
 
-const ACCESS_OPTIONS = ['encryption-key-file', 'cluster-key-file', 'nkey', 'nats', 'ca'] as const;
+const KEY_OPTIONS = ['encryption-key-file', 'cluster-key-file', 'nkey'] as const;
+const ACCESS_OPTIONS = [...KEY_OPTIONS, 'nats', 'ca'] as const;
+type AccessOption = (typeof ACCESS_OPTIONS)[number];
 
 export type AccessInput = Pick<Input<typeof OPERATOR>, 'flags' | 'cluster'>;
 type AccessValues = AccessInput['flags'];
@@ -179,26 +188,43 @@ export function refusal(problem: string, remedy: string, cause?: unknown): Preda
   return misuse(`${problem}. ${remedy} See predastore help connect.`, cause);
 }
 
-/** Reads the connection options from the command line, or else from the environment. */
-export function clusterAccess(
+/** Selects the cluster in the order of `predastore help connect`. */
+export function clusterAccess(input: AccessInput, environment: Variables = process.env): ClusterAccess {
+  const access = accessIgnoring([], input, environment);
+  const { config, node } = access;
+  if (config === undefined || input.flags.nats !== undefined || variable('nats', environment) === undefined)
+    return access;
+  // Other servers with a key of their own are another cluster, which ranks below a named configuration.
+  // Without such a key, they are only another way to the named cluster.
+  const keys: readonly AccessOption[] = node === undefined ? ['nkey'] : KEY_OPTIONS;
+  const hasOwnKey = keys.some(
+    (key) => ![undefined, variable(key, node?.variables ?? {})].includes(variable(key, environment)),
+  );
+  const isOther = hasOwnKey && !shareServer(access.natsUrls, natsUrls(config));
+  return isOther ? accessIgnoring(['nats', 'ca', ...keys], input, environment) : access;
+}
+
+/** Reads each connection option from the command line, or else from its variable unless that is ignored. */
+function accessIgnoring(
+  ignored: readonly AccessOption[],
   { flags, cluster: named }: AccessInput,
-  environment: Variables = process.env,
+  environment: Variables,
 ): ClusterAccess {
   const { 'config-dir': configDir } = flags;
-  if (configDir !== undefined && named !== undefined)
-    throw misuse(`--config-dir and ${named} both name a cluster. Keep one of them.`);
   const cluster = named ?? variable('config', environment);
-  const given = ACCESS_OPTIONS.map((option) => [option, flags[option] ?? variable(option, environment)]);
+  const given = ACCESS_OPTIONS.map((option) => [
+    option,
+    flags[option] ?? (ignored.includes(option) ? undefined : variable(option, environment)),
+  ]);
   const known = Object.fromEntries(given.filter(([, value]) => value !== undefined)) as AccessValues;
   if ((cluster ?? configDir) === undefined && known.nats !== undefined)
     return new ClusterAccess(undefined, known);
   const node = defaultNode({ configDir, cluster, environment });
   if (node !== undefined)
     return accessOfNode({ ...node, basePath: variable('base-path', environment) ?? node.basePath }, known);
-  return (
-    (cluster === undefined ? accessOfNatsUrl(known, environment) : undefined) ??
-    new ClusterAccess(clusterNamed(cluster), known)
-  );
+  const ofUrl = cluster === undefined ? accessOfNatsUrl(known, environment) : undefined;
+  const usesDirectory = KEY_OPTIONS.every((key) => known[key] === undefined);
+  return ofUrl ?? new ClusterAccess(usesDirectory ? clusterWithFiles(cluster) : clusterNamed(cluster), known);
 }
 
 /**
@@ -210,12 +236,7 @@ export function accessToFiles(input: AccessInput, environment: Variables = proce
   if (named.hasKeySource || input.flags.nats !== undefined) return named;
   const { PREDASTORE_NATS: _nats, PREDASTORE_NKEY: _nkey, PREDASTORE_CA: _ca, ...others } = environment;
   const own = undefinedOn(instanceOf(NodeAccessError), () => clusterAccess(input, others));
-  const servers = new Set(named.natsUrls.map(withoutScheme));
-  return own?.natsUrls.some((url) => servers.has(withoutScheme(url))) === true ? own : named;
-}
-
-function withoutScheme(url: string): string {
-  return url.replace(/^\w+:\/\//, '');
+  return own !== undefined && shareServer(own.natsUrls, named.natsUrls) ? own : named;
 }
 
 /**
@@ -232,6 +253,11 @@ function accessOfNatsUrl(known: AccessValues, environment: Variables): ClusterAc
 /** Whether this user has a key for the cluster. A tenant who works on a node has none. */
 export function hasClusterLogin(input: AccessInput): boolean {
   return undefinedOn(instanceOf(NodeAccessError), () => clusterAccess(input).hasLogin) ?? false;
+}
+
+/** Whether a command that tenants may also run uses the caller's access key and endpoint. */
+export function actsAsTenant(input: AccessInput & { readonly flags: { readonly own?: boolean } }): boolean {
+  return input.flags.own === true || (!namesCluster(input) && !hasClusterLogin(input));
 }
 
 /** The keys and the CA of an installed node are the defaults for the options that are not given. */

@@ -2,7 +2,7 @@
 // cluster with the node's local copy of the layout.
 //
 // The installed node is the last default. A CLUSTER argument, PREDASTORE_CONFIG, PREDA_DIR and a running
-// cluster of `predastore dev` come first, and only `--config-dir` overrides them.
+// cluster of `predastore dev` come first. `predastore help connect` has the whole order.
 
 import { accessSync, constants, existsSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
@@ -16,6 +16,7 @@ import { dataDirectoryOf } from '../../../storage/data-directory/data-directory.
 import {
   candidateDirectories,
   findInstalledNode,
+  namedConfigDirectory,
   NODE_FILES,
   NodeAccessError,
   readInstalledNode,
@@ -36,10 +37,24 @@ export interface NodeChoice {
 
 export function defaultNode({ configDir, cluster, environment }: NodeChoice): InstalledNode | undefined {
   if (configDir !== undefined) return findInstalledNode(configDir, environment);
-  if ((environment['PREDA_DIR'] ?? '') !== '') return undefined;
   if (cluster !== undefined) return nodeOfFile(resolve(cluster), environment);
-  const isNamed = (environment['PREDASTORE_CONFIG_DIR'] ?? '') !== '';
-  return !isNamed && isUsualClusterRunning() ? undefined : findInstalledNode(undefined, environment);
+  if ((environment['PREDA_DIR'] ?? '') !== '') return undefined;
+  const named = namedConfigDirectory(undefined, environment);
+  if (named === undefined)
+    return isUsualClusterRunning() ? undefined : findInstalledNode(undefined, environment);
+  const node = findInstalledNode(undefined, environment);
+  // Otherwise a mistyped directory would select the development cluster.
+  if (node === undefined && isUsualClusterRunning())
+    throw misuse(
+      `PREDASTORE_CONFIG_DIR names ${named}, which has no ${NODE_FILES.config}. Correct it, or unset it to use the development cluster.`,
+    );
+  return node;
+}
+
+/** The variables of `s3d` for a selected node. The caller's own override them, but name no other node. */
+export function variablesFor(node: InstalledNode, environment: Variables): Variables {
+  const set = Object.entries(environment).filter(([, value]) => value !== '');
+  return { ...node.variables, ...Object.fromEntries(set), PREDASTORE_CONFIG: node.configFile };
 }
 
 /** The named file may be that of an installed node, whose data directory has the current layout. */

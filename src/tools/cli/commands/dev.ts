@@ -11,7 +11,7 @@ import { reportEvent } from '../command.ts';
 import { drawLine, printLines } from '../terminal.ts';
 import { ClusterAccess } from './cluster-access.ts';
 import { ClusterWatcher, describeCluster, requestsOf } from './cluster-state.ts';
-import { endpointsOf, clusterNamed, rebootNote } from './clusters.ts';
+import { endpointsOf, clusterToStart, rebootNote } from './clusters.ts';
 import { untilServing } from './node-readiness.ts';
 import { prepare } from './local.ts';
 import { awsLines, awsVariables } from './shell-lines.ts';
@@ -23,7 +23,7 @@ const PLAIN_INTERVAL_MS = 30_000;
 type Flags = Input<typeof DEV>['flags'];
 
 export async function dev({ flags, cluster: name }: Input<typeof DEV>): Promise<number> {
-  const cluster = clusterNamed(name);
+  const cluster = clusterToStart(name);
   await cluster.requireSpaceAndAddresses();
   const interrupted = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)

@@ -25,6 +25,7 @@ import { systemRandom } from '../../../base/platform/random.ts';
 import type { Flags } from '../command.ts';
 import { resolveSettings } from '../s3d-settings.ts';
 import { variable, type ClusterAccess } from './cluster-access.ts';
+import { variablesFor } from './default-node.ts';
 import { PassingCondition } from '../../../base/core/passing-condition.ts';
 
 const SERVICE_USER = 'predastore';
@@ -64,8 +65,7 @@ export function localNodes(
   const own = { ...flags, 'config-dir': undefined };
   const find = (): readonly NodeSettings[] => {
     if (installed === undefined) return access === undefined ? [] : settingsOf(access, own);
-    const environment = { ...installed.variables, ...process.env };
-    return [resolveSettings({ ...own, config: installed.configFile }, environment).settings];
+    return [resolveSettings(own, variablesFor(installed, process.env)).settings];
   };
   const nodes = orElse([], find).map((settings) => ({
     ...orElse({ settings, conflicts: [] }, () => withLayout(settings)),

@@ -158,7 +158,7 @@ function locate(input: Input<typeof DOCTOR>): {
     const configDir = input.flags['config-dir'];
     const cluster = input.cluster ?? variable('config');
     const installed = defaultNode({ configDir, cluster, environment: process.env });
-    if (installed === undefined || (configDir !== undefined && input.cluster !== undefined)) throw error;
+    if (installed === undefined) throw error;
     return { installed, problem: error };
   }
 }

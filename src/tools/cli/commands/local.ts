@@ -13,6 +13,7 @@ import type { LocalCluster } from '../local/local-cluster.ts';
 import type { DEV_CERTS, DEV_CLEAN, DEV_DOWN, DEV_UP } from '../declarations/dev.ts';
 import type { ENV } from '../declarations/credentials.ts';
 import type { Input } from '../input.ts';
+import { emptySelector } from '../cluster-selectors.ts';
 import { misuse, report, say } from '../command.ts';
 import { printLines, printMessage } from '../terminal.ts';
 import {
@@ -20,7 +21,11 @@ import {
   clusterDirectories,
   clusterDirectory,
   clusterNamed,
+  clusterToEnd,
+  clusterToStart,
   endpointsOf,
+  rebootNote,
+  recordName,
 } from './clusters.ts';
 import { findCertifiedEndpoint } from './certified-endpoint.ts';
 import { findPublicEndpoint, type PublicEndpoint } from './public-endpoint.ts';
@@ -29,7 +34,7 @@ import { accessToFiles } from './cluster-access.ts';
 import { clusterOfNode, defaultNode } from './default-node.ts';
 
 export async function up({ flags, cluster: name }: Input<typeof DEV_UP>): Promise<number> {
-  const cluster = clusterNamed(name);
+  const cluster = clusterToStart(name);
   await cluster.requireSpaceAndAddresses();
   await prepare(cluster, flags);
   const started = [];
@@ -40,6 +45,8 @@ export async function up({ flags, cluster: name }: Input<typeof DEV_UP>): Promis
     say(
       `started ${counted(started.length, 'node')}${others === 0 ? '' : `, ${others} ran already`}; logs in ${directory}/logs`,
     );
+  // A user who sets PREDA_DIR has chosen the place.
+  if (chosenDirectory() === undefined) printMessage(...rebootNote(directory));
   if (flags.wait === true) await (await import('./node-readiness.ts')).untilServing(cluster);
   const document = { started, directory, endpoints: endpointsOf(cluster) };
   if (flags.wait === true)
@@ -49,10 +56,10 @@ export async function up({ flags, cluster: name }: Input<typeof DEV_UP>): Promis
 }
 
 export async function down({ flags, cluster: name }: Input<typeof DEV_DOWN>): Promise<number> {
-  const clusters = name === undefined ? await clusterDirectories() : [clusterNamed(name).files];
+  const clusters = name === undefined ? await clusterDirectories() : [clusterToEnd(name).files];
   const counts = await Promise.all(clusters.map((cluster) => cluster.stopAll()));
   const stopped = counts.reduce((sum, count) => sum + count, 0);
-  // Only a configuration names endpoints, and PREDA_DIR does not say which one its cluster has.
+  // Only a configuration names endpoints, and PREDA_DIR may not say which one its cluster has.
   const hasEndpoints = name !== undefined || chosenDirectory() === undefined;
   const problems = hasEndpoints ? [...(await clusterNamed(name).unknownListeners())] : [];
   for (const cluster of clusters) problems.push(...(await cluster.unrecordedNodes()).values());
@@ -84,27 +91,37 @@ async function installedNodeProblem(cluster: string | undefined): Promise<string
 }
 
 export async function clean({ flags, cluster: name }: Input<typeof DEV_CLEAN>): Promise<number> {
-  const clusters = name === undefined ? await clusterDirectories() : [clusterNamed(name).files];
+  // Elsewhere an empty variable counts as unset. Here that would delete all clusters in place of one.
+  if (name === undefined && process.env['PREDA_DIR'] === '') throw emptySelector('PREDA_DIR');
+  const clusters = name === undefined ? await clusterDirectories() : [clusterToEnd(name).files];
   // A refusal comes before the first removal.
   for (const cluster of clusters) await cluster.mayRemove();
+  const isDryRun = flags['dry-run'] === true;
   const directories = [];
   const lines = clusters.length === 0 ? ['nothing to remove'] : [];
   for (const cluster of clusters) {
     const { path } = cluster;
-    const isRemoved = await cluster.remove();
+    const isRemoved = await (isDryRun ? cluster.mayRemove() : cluster.remove());
     if (isRemoved) directories.push(path);
     lines.push(
-      isRemoved ? `removed ${path}` : `nothing to remove: ${path} is not a development cluster of yours`,
+      isRemoved
+        ? `${isDryRun ? 'would remove' : 'removed'} ${path}`
+        : `nothing to remove: ${path} is not a development cluster of yours`,
     );
   }
   // Programs for earlier releases read `removed`, which has always been one path.
-  report(flags, { removed: clusterDirectory(name), directories }, lines);
+  report(
+    flags,
+    isDryRun ? { dry_run: true, directories } : { removed: clusterDirectory(name), directories },
+    lines,
+  );
   return 0;
 }
 
 export async function certs(input: Input<typeof DEV_CERTS>): Promise<number> {
-  const cluster = clusterNamed(input.cluster);
+  const cluster = clusterToStart(input.cluster);
   await cluster.prepare();
+  await recordName(cluster);
   const { caFile, certFile, keyFile } = cluster.certificates;
   const text = `authority    ${caFile}
 certificate  ${certFile}
@@ -158,6 +175,7 @@ function untrusted(caFile: string): string {
 /** Also downloads nats-server if necessary, so that the nodes do not each download it. */
 export async function prepare(cluster: LocalCluster, flags: { readonly json?: boolean }): Promise<void> {
   await cluster.prepare();
+  await recordName(cluster);
   await ensureNatsServer({
     cacheDirectory: await cacheDirectoryFor(cluster.directory, process.env),
     environmentPath: process.env['NATS_SERVER_BIN'],

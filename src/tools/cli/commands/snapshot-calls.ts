@@ -5,7 +5,7 @@ import type { SnapshotOperation } from '../../../contracts/operations/snapshots.
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { Context } from '../input.ts';
 import { misuse } from '../command.ts';
-import { hasClusterLogin, type AccessInput } from './cluster-access.ts';
+import { actsAsTenant, type AccessInput } from './cluster-access.ts';
 import { withCalls } from './node-calls.ts';
 import { withTenantCalls, type Ask } from './tenant-calls.ts';
 
@@ -21,7 +21,7 @@ export function withSnapshotCalls(
 ): Promise<number> {
   const { account, own = false } = input.flags;
   if (own && input.cluster !== undefined) throw misuse('--own uses your access key and takes no CLUSTER');
-  if (own || (input.cluster === undefined && !hasClusterLogin(input))) {
+  if (actsAsTenant(input)) {
     if (account !== undefined) throw misuse('--account is for operators; an access key has its own account');
     return withTenantCalls(input.environment, (ask) => use(ask, false));
   }

@@ -13,7 +13,7 @@ import { printMessage } from '../terminal.ts';
 import { tableLines } from '../table.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { classCapacityLines } from './class-capacity-text.ts';
-import { hasClusterLogin } from './cluster-access.ts';
+import { actsAsTenant } from './cluster-access.ts';
 import { allPages, withCalls, type NodeCalls } from './node-calls.ts';
 import { pagesOf, withTenantCalls } from './tenant-calls.ts';
 
@@ -35,7 +35,7 @@ const NO_CLASSES: ClassReport = { fields: {}, lines: [] };
 const COUNT_HINT = '--classes adds up the objects of each class, for which it lists them all.';
 
 export async function du(input: Input<typeof DU>): Promise<number> {
-  const { flags, cluster } = input;
+  const { flags } = input;
   const show = (
     buckets: readonly Row[],
     accounts: Page['accounts'] = [],
@@ -53,7 +53,7 @@ export async function du(input: Input<typeof DU>): Promise<number> {
     ]);
     return 0;
   };
-  if (flags.own === true || (cluster === undefined && !hasClusterLogin(input))) {
+  if (actsAsTenant(input)) {
     if (flags.classes === true) throw misuse('--classes needs the cluster key, and does not go with --own.');
     if (flags.account !== undefined)
       printMessage(

@@ -7,7 +7,7 @@ export const DEV = {
   summary: 'run a development cluster on this machine',
   options: JSON_LINES_OPTION,
   details: `Without a subcommand, it runs the cluster in the foreground until Ctrl-C. CLUSTER is a configuration
-file: a path, or a name in config/. The default is 3node.`,
+file: a path, or a name in config/. The default is the cluster in PREDA_DIR, or else 3node.`,
 } as const;
 
 export const DEV_UP = {
@@ -26,7 +26,7 @@ export const DEV_DOWN = {
 export const DEV_CLEAN = {
   args: '[CLUSTER]',
   summary: 'stop the cluster and delete all of its data',
-  options: JSON_OPTION,
+  options: { '--dry-run': 'only list what would be deleted', ...JSON_OPTION },
   details: `Without CLUSTER, it removes all of your clusters in /tmp/predastore, running or not, or the one in
 PREDA_DIR. It refuses a cluster with a node that it cannot stop, and leaves other directories alone.`,
 } as const;

@@ -1,8 +1,8 @@
 // Stops and removes the development cluster in a directory. It follows what the directory holds, because a
 // configuration file may have changed since the start, or be that of another cluster.
 //
-// One directory holds one cluster: `logs/`, `run/` (the process records), `certs/`, `encryption.key` and
-// `node-<id>/`.
+// One directory holds one cluster: `logs/`, `run/` (the process records), `certs/`, `encryption.key`,
+// `node-<id>/` and `cluster-name`.
 //
 // Invariants:
 //   1. Processes are stopped by their records, never by name, so an unrelated process is never signalled.
@@ -33,6 +33,8 @@ const LAST_STEPS_MS = 5_000;
 const NODE_ENTRY = /^node-([1-9]\d*)(?:\.json)?$/;
 /** Together these identify a development cluster. A production node's base path lacks the first two. */
 const MARKERS = ['logs', 'run', 'encryption.key'];
+/** Holds the CLUSTER argument that the directory was last prepared for. Earlier releases wrote none. */
+export const NAME_FILE = 'cluster-name';
 
 interface ClusterDirectoryOptions {
   readonly clock: Clock;
@@ -135,7 +137,7 @@ export class ClusterDirectory {
     if (!(await this.mayRemove())) return false;
     const data = (await idsIn(this.path)).map((id) => dataDirectoryOf(this.path, id));
     // The markers go last, so that an interrupted removal can be repeated.
-    const others = ['certs', 'cache', ...MARKERS].map((name) => join(this.path, name));
+    const others = ['certs', 'cache', ...MARKERS, NAME_FILE].map((name) => join(this.path, name));
     await whileUnused(data, [], async () => {
       for (const path of [...data.map((one) => one.path), ...others])
         await rm(path, { recursive: true, force: true });

@@ -15,8 +15,8 @@ import type { RECOVER } from '../declarations/recover.ts';
 import type { Input } from '../input.ts';
 import { misuse, type Flags } from '../command.ts';
 import { variable } from '../commands/cluster-access.ts';
-import { clusterNamed } from '../commands/clusters.ts';
-import { defaultNode } from '../commands/default-node.ts';
+import { clusterNamed, clusterWithFiles } from '../commands/clusters.ts';
+import { defaultNode, variablesFor } from '../commands/default-node.ts';
 import type { LocalCluster } from '../local/local-cluster.ts';
 import { isOn } from '../s3d-flags.ts';
 import { resolveSettings } from '../s3d-settings.ts';
@@ -39,18 +39,16 @@ export async function localNodes(input: Input<typeof RECOVER>): Promise<readonly
 
 function processesOf({ flags, cluster: named }: Input<typeof RECOVER>): readonly NodeSettings[] {
   const { 'config-dir': configDir } = flags;
-  if (configDir !== undefined && named !== undefined)
-    throw misuse(`--config-dir and ${named} both name a cluster. Keep one of them.`);
   const cluster = named ?? variable('config');
   const installed = defaultNode({ configDir, cluster, environment: process.env });
   const given: Flags = { ...flags, 'config-dir': undefined };
-  if (installed !== undefined)
-    return [resolveSettings(given, { ...installed.variables, ...process.env }).settings];
+  if (installed !== undefined) return [resolveSettings(given, variablesFor(installed, process.env)).settings];
   if (cluster === undefined && isOn(variable('auto-setup')))
     throw misuse(
       'the volume holds no configuration. Start the container once with its other disks, from which an empty volume takes its identity, or restore its configuration: see docs/guide/container-recovery.md.',
     );
-  return processesOfFile(clusterNamed(cluster), given);
+  const usesDirectory = (flags['base-path'] ?? variable('base-path')) === undefined;
+  return processesOfFile(usesDirectory ? clusterWithFiles(cluster) : clusterNamed(cluster), given);
 }
 
 function processesOfFile(local: LocalCluster, given: Flags): readonly NodeSettings[] {

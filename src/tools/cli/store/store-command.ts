@@ -138,7 +138,9 @@ export async function connectionOf(
   );
   const address = options.nats ?? environment['NATS_URL'] ?? '';
   if (address !== '' && named.length === 0) return storeOptionsOf(options, environment);
-  const servers = address !== '' && options['config-dir'] === undefined && { nats: address };
+  // --config-dir outranks the variable, but not the flag.
+  const isOutranked = options.nats === undefined && options['config-dir'] !== undefined;
+  const servers = address !== '' && !isOutranked && { nats: address };
   const { nodeStoreOptions } = await import('./node-store-options.ts');
   const found = await nodeStoreOptions({ ...Object.fromEntries(named), ...servers }, environment);
   return { ...found, ...storeOptionsOf(options, { ...environment, NATS_URL: found.servers.join(',') }) };

@@ -282,10 +282,10 @@ describe('an installed node', () => {
     expect(clusterAccess(input, { ...environment, NATS_URL }).natsUrls).toEqual([`nats://${host}:4222`]);
     const bare = { PREDASTORE_CONFIG_DIR: join(directory, 'none'), NATS_URL };
     // The user who runs this test may also run `make dev`. Another user's cluster does not count.
-    jest.spyOn(process, 'getuid').mockReturnValueOnce(-1);
+    jest.spyOn(process, 'getuid').mockReturnValue(-1);
     expect(clusterAccess(input, bare).natsUrls).toEqual([NATS_URL]);
-    jest.restoreAllMocks();
     expect(clusterAccess({ ...input, flags: {} }, bare).natsUrls).not.toContain(NATS_URL);
+    jest.restoreAllMocks();
   });
 
   test('enters the ring once, and tries again after a conflict', async () => {

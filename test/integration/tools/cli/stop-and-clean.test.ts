@@ -105,6 +105,25 @@ test.each([
   60_000,
 );
 
+test('the name of another cluster leaves the one in PREDA_DIR alone', async () => {
+  expect(predastore('dev', 'certs', '5node').status).toBe(0);
+  await startNodes(5);
+  const refusal = { status: 2, said: expect.stringContaining('holds the cluster 5node, not 3node') };
+  for (const words of ['dev clean', 'dev down', 'dev certs', 'env', 'recover'])
+    expect(predastore(...words.split(' '), '3node')).toEqual(refusal);
+  expect(predastore('env', '--endpoints').said.split(',')).toHaveLength(5);
+  expect(predastore('dev', 'clean', '--dry-run')).toEqual({ status: 0, said: `would remove ${directory}\n` });
+  expect(await runningCount()).toBe(5);
+  expect(predastore('dev', 'clean', '5node').status).toBe(0);
+  expect(existsSync(directory)).toBe(false);
+}, 120_000);
+
+test('an empty PREDA_DIR does not select all clusters for removal', () => {
+  directory = '';
+  const said = expect.stringContaining('PREDA_DIR is empty');
+  expect(predastore('dev', 'clean', '--dry-run')).toEqual({ status: 2, said });
+}, 60_000);
+
 test('down stops nodes whose key has been deleted', async () => {
   await startNodes(2);
   await rm(join(directory, 'encryption.key'));

@@ -6,6 +6,7 @@
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ifExists } from '../../../../base/platform/if-exists.ts';
+import { addressOf, shareServer } from '../../cluster-selectors.ts';
 import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import { fields, is, list, parsed, text, type TypeOf } from '../../../../contracts/stored-fields.ts';
 import type { Store } from '../../../../net/client/index.ts';
@@ -52,10 +53,6 @@ export async function minioBuckets(journals: readonly string[], to: Destination)
   );
 }
 
-export function shareServer(some: readonly string[], others: readonly string[]): boolean {
-  return some.some((url) => others.map(addressOf).includes(addressOf(url)));
-}
-
 async function notedIn(folder: string, { servers, account }: Destination): Promise<Creations> {
   const found = new Map<string, string>();
   for (const bucket of (await ifExists(readdir(folder), UNREADABLE)) ?? []) {
@@ -67,9 +64,4 @@ async function notedIn(folder: string, { servers, account }: Destination): Promi
       found.set(bucket, note.created);
   }
   return found;
-}
-
-/** Without the protocol and a password. */
-function addressOf(url: string): string {
-  return url.trim().replace(/^(\w+:\/\/)?(.*@)?/, '');
 }

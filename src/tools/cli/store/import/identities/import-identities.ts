@@ -11,7 +11,8 @@ import { clusterAccess, type ClusterAccess } from '../../../commands/cluster-acc
 import { NodeCalls } from '../../../commands/node-calls.ts';
 import { ACCESS } from '../../../shared-options.ts';
 import { journalDirectories } from '../../journal-directory.ts';
-import { minioBuckets, shareServer } from '../minio-buckets.ts';
+import { shareServer } from '../../../cluster-selectors.ts';
+import { minioBuckets } from '../minio-buckets.ts';
 import { Acceptances } from './acceptances.ts';
 import { applyIdentities } from './apply-identities.ts';
 import { ARCHIVE_BYTES_MAX, ArchiveTooLarge } from './archive-limits.ts';
