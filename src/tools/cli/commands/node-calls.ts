@@ -60,18 +60,6 @@ export function printOutcome(
   });
 }
 
-/** Implements a command that asks any node once, and prints the reply: as its lines, or whole with --json. */
-export function printReply<Name extends OperationName>(
-  input: AccessInput & { readonly flags: { readonly json?: boolean } },
-  operation: Name,
-  request: RequestOf<Name>,
-  linesOf: (reply: ReplyOf<Name>) => readonly string[],
-): Promise<number> {
-  return printOutcome(input, (calls) =>
-    calls.askAny<Name>(operation, request).then((json) => ({ json, lines: linesOf(json) })),
-  );
-}
-
 /** Fetches every page of an admin listing. The cursor of the first page is empty. */
 export async function allPages<Page extends { readonly next: string }>(
   fetchPage: (cursor: { readonly after?: string }) => Promise<Page>,
