@@ -48,6 +48,16 @@ export function clusterOverviewOf(health: Health | undefined): ClusterOverview {
   };
 }
 
+/** A store without parity is as healthy as its owner set it up, so this is a note and no finding. */
+export function redundancyNote(nodes: readonly ObservedNode[]): string | undefined {
+  const statuses = nodes.flatMap(({ status }) => status ?? []);
+  if (statuses.length === 0 || statuses.some(({ parity_shards: parity }) => parity !== 0)) return undefined;
+  const hasOneDisk = nodes.length === 1 && statuses[0]?.disks?.length === 1;
+  return hasOneDisk
+    ? 'This store has one disk and no redundancy: if the disk fails, its objects are lost. Keep a backup, or add disks and parity.'
+    : 'New objects get no parity: if a disk fails, the objects on it are lost. Keep a backup, or set an erasure code with parity.';
+}
+
 /** Shards that a node is known to lack. Nodes of earlier versions only report their sweep. */
 export function pendingRepairShards({ status, maintenance }: ObservedNode): number {
   if (status?.shards_missing !== undefined) return Math.max(status.shards_missing, status.repairs_owed ?? 0);

@@ -5,7 +5,7 @@ import { attempt, note } from '../dialog.ts';
 import { button, h, update, type Child } from '../dom.ts';
 import { clockText, countText, dayText, nameText, spanText } from '../format.ts';
 import { capacitySummary } from './capacity-view.ts';
-import { clusterOverviewOf, reencodingText } from './cluster-overview.ts';
+import { redundancyNote, clusterOverviewOf, reencodingText } from './cluster-overview.ts';
 import type { ClusterOverview, ObservedNode } from './cluster-overview.ts';
 import type { ClusterWatch } from './cluster-watch.ts';
 import { hourText, repairCharts, trafficCharts } from './last-hour.ts';
@@ -35,7 +35,7 @@ export function clusterView(watch: ClusterWatch): HTMLElement {
     outlook.className = `outlook ${now.tone}`;
     const details = [...now.reasons, `${stockText(nodes)} Updated at ${clockText(lookedMs)}.`];
     update(reason, ...details.map((line) => h('p', {}, line)));
-    const items = findingItems(now);
+    const items = [...findingItems(now), ...noteItems(redundancyNote(nodes))];
     findings.hidden = items.length === 0;
     update(findings, items);
     const job = reencodingText(nodes).map((line) => h('p', {}, line));
@@ -155,6 +155,12 @@ function stockText(nodes: readonly ObservedNode[]): string {
     most(({ status }) => status?.buckets),
     'bucket',
   )}.`;
+}
+
+function noteItems(text: string | undefined): readonly HTMLElement[] {
+  return text === undefined
+    ? []
+    : [h('li', {}, h('span', { class: 'state muted' }, 'note'), h('span', {}, text))];
 }
 
 function findingItems({ findings = [] }: ClusterOverview): readonly HTMLElement[] {

@@ -1,7 +1,7 @@
 // The console shows the verdict of the nodes, and is green while nothing needs a person.
 
 import { expect, test } from '@jest/globals';
-import { clusterOverviewOf } from '../../../../src/tools/console/cluster/cluster-overview.ts';
+import { clusterOverviewOf, redundancyNote } from '../../../../src/tools/console/cluster/cluster-overview.ts';
 
 test.each([
   ['healthy', 1, 'good'],
@@ -19,4 +19,17 @@ test('a verdict that could not be fetched is shown as not known', () => {
     tone: 'careful',
     sentence: expect.stringMatching(/not known/),
   });
+});
+
+test.each([
+  [0, 1, expect.stringMatching(/^This store has one disk and no redundancy/)],
+  [0, 2, expect.stringMatching(/^New objects get no parity/)],
+  [1, 3, undefined],
+])('the note on redundancy with %i parity shards on %i disks', (parity, disks, note) => {
+  const status = { parity_shards: parity, disks: Array.from({ length: disks }, () => ({})) };
+  expect(redundancyNote([{ id: 1, status }])).toEqual(note);
+});
+
+test('nothing is said of redundancy while no node reports', () => {
+  expect(redundancyNote([{ id: 1 }])).toBeUndefined();
 });
