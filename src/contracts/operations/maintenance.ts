@@ -75,6 +75,8 @@ const task = object({
   }).optional(),
 });
 
+const STARTABLE_TASKS = ['repair', 'scrub', 'orphans', 'lifecycle', 'copies'] as const;
+
 export const adminMaintenance = operation('AdminMaintenance', {
   kind: 'change',
   about:
@@ -96,10 +98,7 @@ export const adminMaintenance = operation('AdminMaintenance', {
       start === 'orphans' && accept === true ? 'accept-orphans' : start,
   },
   request: {
-    start: oneOf(
-      ['repair', 'scrub', 'orphans', 'lifecycle', 'copies'],
-      'Task to start now; absent: only report.',
-    ).optional(),
+    start: oneOf(STARTABLE_TASKS, 'Task to start now; absent: only report.').optional(),
     accept: flag(
       'With `start` = `orphans`: confirms that the shards held back may be deleted. Default false.',
     ).optional(),
@@ -142,6 +141,11 @@ export const adminMaintenance = operation('AdminMaintenance', {
         held: text(1024, 'Why the last attempt made no backup, else empty.'),
       },
       'Metadata backups on this node.',
+    ).optional(),
+    disabled: list(
+      STARTABLE_TASKS.length,
+      oneOf(STARTABLE_TASKS, 'A task.'),
+      'The tasks that a setting disables, and that `start` therefore does not start; absent if there are none.',
     ).optional(),
     tasks: list(TASKS_LISTED_MAX, task, 'Every background task of this node, by name.').optional(),
     queue: workQueue.optional(),

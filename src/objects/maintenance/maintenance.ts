@@ -68,6 +68,7 @@ export class Maintenance {
   readonly #counting: Task;
   #isCountDue = false;
   readonly #running: Promise<unknown>;
+  readonly disabled: readonly MaintenanceTask[];
 
   constructor(context: MaintenanceContext, stores: MaintenanceStores, plan: MaintenancePlan) {
     const stopping = this.#stopping.signal;
@@ -91,6 +92,7 @@ export class Maintenance {
       step: async () => (this.#isCountDue ? this.losses?.update(stopping) : undefined),
     });
     const enabled = TASKS.filter((task) => plan[task].enabled);
+    this.disabled = TASKS.filter((task) => !plan[task].enabled);
     this.#running = Promise.all([
       ...enabled.map((task) => this.#tasks[task].run()),
       ...(plan.repair.enabled ? [this.#queue.run(workers), this.#counting.run()] : []),

@@ -92,6 +92,7 @@ export function maintenanceHandler(
     if (start !== undefined) maintenance.ask(start, accept === true);
     return Promise.resolve({
       ...replyOf(self, maintenance.report, maintenance.damagedWrites),
+      ...(maintenance.disabled.length > 0 && { disabled: [...maintenance.disabled] }),
       tasks: listTasks(clock),
       queue: queueOf(scheduler),
     });

@@ -5,7 +5,7 @@ import { present } from '../../base/core/assert.ts';
 import { withAccountIds } from './account-options.ts';
 import { namesCluster, refuseUnclearSelection, type Selection } from './cluster-selectors.ts';
 import { COMMANDS } from './command-table.ts';
-import { EXIT, say, type Command } from './command.ts';
+import { CommandError, EXIT, say, type Command } from './command.ts';
 import type { Context } from './input.ts';
 import { checkOptions } from './option-rules.ts';
 import { helpAbout } from './overview.ts';
@@ -14,6 +14,7 @@ import { ACCESS, STORE } from './shared-options.ts';
 import { printMessage } from './terminal.ts';
 
 const HELP_FLAGS = ['--help', '-h'];
+const NAME_OPTIONS = ['account', 'trust-account', 'bucket'];
 
 /** Resolves with the exit code, and rejects with `invalid-config` for a usage error. */
 export async function runCommand(line: readonly string[], context: Context): Promise<number> {
@@ -33,7 +34,17 @@ export async function runCommand(line: readonly string[], context: Context): Pro
     (await import('./commands/cluster-notices.ts')).printClusterNotices(parsed, context.environment);
   const input = { ...context, ...parsed, flags: await withAccountIds(command, parsed, context) };
   // `input` was parsed with the declaration that the handler's parameter type is derived from.
-  return (await command.load())(input as never);
+  const run = async (): Promise<number> => (await command.load())(input as never);
+  if (command.shared !== ACCESS || NAME_OPTIONS.every((option) => input.flags[option] === undefined))
+    return run();
+  const { warnOfUnknownNames } = await import('./commands/unknown-names.ts');
+  const code = await run().catch(async (error: unknown) => {
+    // To a node, an unknown account is one without permissions.
+    if (error instanceof CommandError && error.exitCode === EXIT.denied) await warnOfUnknownNames(input);
+    throw error;
+  });
+  if (code === EXIT.ok) await warnOfUnknownNames(input);
+  return code;
 }
 
 /** Whether the command connects to a cluster that neither its line nor a client's own settings name. */

@@ -8,7 +8,8 @@ import { CommandError, EXIT, misuse, notFound } from '../command.ts';
  * Admin operations have always refused an unknown name with InvalidRequest, and programs rely on that code.
  * Only the message distinguishes it from other invalid requests.
  */
-const UNKNOWN_NAME = /^there is no (access key|key|site|bucket|node|machine|disk|token|webhook|role) /i;
+const UNKNOWN_NAME =
+  /^(there is no (access key|key|site|bucket|node|machine|disk|token|webhook|role|provider|arn:\S+) |invalid principal in policy: \S+ does not exist)/i;
 
 export function commandErrorOf(error: S3Error): Error {
   const { code, status, message } = error;

@@ -267,7 +267,7 @@ export function doctorLines(rows: readonly Row[], shown = rows): readonly string
     `${result.padEnd(8)} ${ids.length === 0 ? '' : `${nodeList(ids)}, `}${check}: ${detail}${code === undefined ? '' : ` [${severity}: ${code}]`}`,
     ...(remedy === undefined ? [] : [`${' '.repeat(8)} ${remedy}`]),
   ]);
-  const summary = `${counted(rows.length, 'check')}: ${RESULTS.map((result) => `${counts[result]} ${result}`).join(', ')}.`;
+  const summary = `${counted(rows.length, 'check')}: ${RESULTS.map((result) => counted(counts[result], result, result === 'warning' ? 'warnings' : result)).join(', ')}.`;
   const rest = `${rows.length - shown.length} of them need no action here; --verbose lists them.`;
   return [...lines, summary, ...(shown.length < rows.length ? [rest] : [])];
 }

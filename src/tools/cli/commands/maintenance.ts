@@ -6,13 +6,19 @@ import { counted } from '../../../base/core/amounts.ts';
 import type { TASKS_START, TASKS_STATUS } from '../declarations/tasks.ts';
 import type { Input } from '../input.ts';
 import { misuse, report } from '../command.ts';
+import { printMessage } from '../terminal.ts';
 import { withCalls } from './node-calls.ts';
 
 type Task = 'repair' | 'scrub' | 'orphans' | 'lifecycle' | 'copies';
 
 const MIB = 1024 * 1024;
-/** The reply still has the counts of the previous pass, which would be mistaken for the result. */
-const SCRUB_REQUESTED = 'starts a new pass; `predastore tasks status scrub` shows its progress and result';
+const SWITCHES: Readonly<Record<Task, string>> = {
+  repair: 'repair.enabled',
+  scrub: 'scrub.enabled',
+  orphans: 'orphans.enabled',
+  lifecycle: 'lifecycle.enabled',
+  copies: 'metadata_copies.enabled',
+};
 
 export function taskStatus(input: Input<typeof TASKS_STATUS>): Promise<number> {
   return askNodes(input, {});
@@ -45,19 +51,47 @@ function askNodes(
     const documents = answers.map(({ node, ...answer }) =>
       answer.kind === 'answer' ? { node, [field]: answer.result[name] } : { node, problem: answer.reason },
     );
-    const describe = request.start === 'scrub' ? () => SCRUB_REQUESTED : DESCRIBE[name];
+    const describe = request.start === undefined ? progressText : startText;
     const lines = answers.map(
       (answer) =>
-        `node ${answer.node}  ${answer.kind === 'answer' ? describe(answer.result) : answer.reason}`,
+        `node ${answer.node}  ${answer.kind === 'answer' ? describe(name, answer.result) : answer.reason}`,
     );
     report(input.flags, { nodes: documents }, lines);
+    for (const answer of request.start === undefined ? [] : answers)
+      if (answer.kind === 'answer' && isDisabled(name, answer.result)) warnOfDisabled(name, answer.node);
     return answers.every(({ kind }) => kind === 'answer') ? 0 : 1;
   });
 }
 
 /** The name and the progress of each task that an operator can start. */
 export function startableTasks(reply: ReplyOf<'AdminMaintenance'>): string[][] {
-  return Object.entries(DESCRIBE).map(([name, text]) => [name === 'copies' ? 'backups' : name, text(reply)]);
+  return (Object.keys(DESCRIBE) as Task[]).map((task) => [nameOf(task), progressText(task, reply)]);
+}
+
+function nameOf(task: Task): string {
+  return task === 'copies' ? 'backups' : task;
+}
+
+function isDisabled(task: Task, { disabled = [] }: ReplyOf<'AdminMaintenance'>): boolean {
+  return disabled.includes(task);
+}
+
+function warnOfDisabled(task: Task, node: number): void {
+  printMessage(
+    `predastore: warning: node ${node} has started nothing, because the task is disabled. To enable it: predastore config set ${SWITCHES[task]} true`,
+  );
+}
+
+function progressText(task: Task, reply: ReplyOf<'AdminMaintenance'>): string {
+  return `${isDisabled(task, reply) ? 'disabled  |  ' : ''}${DESCRIBE[task](reply)}`;
+}
+
+/** The reply has the figures of the previous scrub or backup, which would be mistaken for the result. */
+function startText(task: Task, reply: ReplyOf<'AdminMaintenance'>): string {
+  if (isDisabled(task, reply) || reply[task] === undefined || (task !== 'scrub' && task !== 'copies'))
+    return progressText(task, reply);
+  const work = task === 'scrub' ? 'pass' : 'backup';
+  return `starts a new ${work}; \`predastore tasks status ${nameOf(task)}\` shows its progress and result`;
 }
 
 const DESCRIBE: Readonly<Record<Task, (reply: ReplyOf<'AdminMaintenance'>) => string>> = {

@@ -6,7 +6,7 @@ import type { ReplyOf } from '../../../contracts/operations.ts';
 import { RATE_LIMIT_BYTES_MIN } from '../../../base/core/limits.ts';
 import type { BUCKET_RATE_LIMIT } from '../declarations/bucket.ts';
 import type { Input } from '../input.ts';
-import { misuse, report } from '../command.ts';
+import { misuse, notFound, report } from '../command.ts';
 import { isClusterFile } from '../local/config-file.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { actionOf, commandFor, requireTarget, targetOf, targetText, type Target } from './bucket-settings.ts';
@@ -29,11 +29,19 @@ export function rateLimit(given: LimitInput): Promise<number> {
   return withCalls(input, async (calls) => {
     if (change !== undefined) await store(calls, input, change);
     const limits = change === undefined ? await listed(calls, target) : [change];
+    // With --bucket, released versions exit with 0, so an unknown name there is only a warning.
+    if (limits.length === 0 && bucket === undefined) await requireBucket(calls, target);
     const label = await accountLabels(calls);
     const lines = limits.map((entry) => lineOf(entry, label));
     report(input.flags, { limits }, limits.length === 0 ? ['no rate limits'] : lines);
     return 0;
   });
+}
+
+async function requireBucket(calls: NodeCalls, { bucket }: Target): Promise<void> {
+  if (bucket === undefined) return;
+  const { buckets } = await calls.askAny('AdminUsage', { bucket });
+  if (buckets.length === 0) throw notFound(`there is no bucket ${bucket}`);
 }
 
 /** In released versions, the only argument of a line that lists the limits is the cluster. */

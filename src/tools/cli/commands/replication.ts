@@ -62,8 +62,19 @@ function caughtUpCode(status: Status, site: string | undefined): number {
     status.exact === true &&
     status.by_site?.some((one) => one.site === site) !== true
   )
-    throw notFound(`there is no site named ${site}, and predastore replication site list shows the names`);
+    throw unknownSite(site);
   return isCaughtUp(status, site) ? 0 : 1;
+}
+
+/** Only for an empty result, because versions may still wait for a site that was removed. */
+async function requireSite(calls: NodeCalls, site: string | undefined): Promise<void> {
+  if (site === undefined) return;
+  const { sites } = await calls.askAny('AdminListSites', {});
+  if (!sites.some(({ name }) => name === site)) throw unknownSite(site);
+}
+
+function unknownSite(site: string): Error {
+  return notFound(`there is no site named ${site}, and predastore replication site list shows the names`);
 }
 
 /** `leader` is absent during a failover, and if the leader runs a release that cannot list or retry. */
@@ -107,6 +118,7 @@ async function list(calls: NodeCalls, flags: Flags): Promise<number> {
     versions.push(...page.versions);
     next = page.next;
   } while (next !== '' && versions.length < limit);
+  if (versions.length === 0) await requireSite(calls, flags.site);
   report(flags, { versions, next }, listLines({ versions, next }));
   return 0;
 }
@@ -117,6 +129,7 @@ async function retry(calls: NodeCalls, flags: Flags): Promise<number> {
     ask(calls, leader, 'AdminReplicationRetry', { ...selectionOf(flags), after }),
   );
   const retried = pages.reduce((sum, page) => sum + page.retried, 0);
+  if (retried === 0) await requireSite(calls, flags.site);
   say(
     flags.json === true
       ? JSON.stringify({ retried })

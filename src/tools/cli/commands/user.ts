@@ -60,6 +60,10 @@ function add(input: Input<typeof USER>, named: Filter & { readonly name: string 
       write: () => calls.askAny('AdminAddUser', request),
       compare: (namesakes, reply) => comparisonOf(namesakes, reply.user),
     });
+    if (update && added.is_new_user)
+      printMessage(
+        `predastore: warning: there was no user ${named.name} to update, so it was created. If the name is wrong: predastore user remove ${named.name} --account ${added.user.account}`,
+      );
     warnOfGrants(added, 'this user also has that access, even if it was meant for an earlier one');
     const { secret_access_key: secret } = added;
     if (secret === undefined) return reportWithoutSecret(flags, added);

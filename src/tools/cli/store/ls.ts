@@ -17,7 +17,10 @@ export function ls(input: Input<typeof LS>): Promise<number> {
   if (name === undefined) return withStore(input, listBuckets);
   const location = parseLocation(name, 'prefix');
   const list = input.flags.versions === true ? listVersions : listObjects;
-  return withStore(input, (session) => list(session, location));
+  return withStore(input, async (session) => {
+    if ((await list(session, location)) > 0 || location.key === '') return;
+    input.output(false, false).log(`predastore: warning: no key begins with ${show(location)}`);
+  });
 }
 
 async function listBuckets({ store, output, flags }: Session): Promise<void> {
@@ -35,7 +38,9 @@ async function listBuckets({ store, output, flags }: Session): Promise<void> {
   } while (token !== undefined);
 }
 
-async function listObjects({ store, output, flags }: Session, location: Location): Promise<void> {
+/** Resolves with the number of entries. */
+async function listObjects({ store, output, flags }: Session, location: Location): Promise<number> {
+  let count = 0;
   for await (const page of pagesOf(store, location, flags.recursive === true ? undefined : '/')) {
     for (const { Prefix } of page.CommonPrefixes ?? [])
       await result(
@@ -44,7 +49,9 @@ async function listObjects({ store, output, flags }: Session, location: Location
         flags.long === true ? `${' '.repeat(PREFIX_COLUMN)}${Prefix}` : Prefix,
       );
     for (const object of page.Contents ?? []) await listObject(output, object, flags.long === true);
+    count += (page.CommonPrefixes?.length ?? 0) + (page.Contents?.length ?? 0);
   }
+  return count;
 }
 
 function listObject(output: Output, object: ListedObject, long: boolean): Promise<void> {
@@ -53,10 +60,13 @@ function listObject(output: Output, object: ListedObject, long: boolean): Promis
 }
 
 /** A line for each version and each delete marker: its id, its key, and whether it is current. */
-async function listVersions({ store, output, flags }: Session, location: Location): Promise<void> {
+async function listVersions({ store, output, flags }: Session, location: Location): Promise<number> {
+  let count = 0;
   for await (const page of versionPagesOf(store, location, flags.recursive === true ? undefined : '/')) {
     for (const { Prefix } of page.CommonPrefixes ?? []) await result(output, { Prefix }, Prefix);
+    count += page.CommonPrefixes?.length ?? 0;
     for (const entry of inOrder(page)) {
+      count += 1;
       const { Key, VersionId, IsLatest, LastModified } = entry;
       const size = 'Size' in entry ? bytesText(entry.Size) : 'deleted';
       const name = `${VersionId}  ${Key}${IsLatest ? '  (current)' : ''}`;
@@ -67,6 +77,7 @@ async function listVersions({ store, output, flags }: Session, location: Locatio
       );
     }
   }
+  return count;
 }
 
 type Version = NonNullable<ReplyOf<'ListObjectVersions'>['Versions']>[number];

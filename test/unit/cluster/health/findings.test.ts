@@ -267,7 +267,7 @@ test.each([
   const { health } = await askNode(scriptedCluster(fault));
   expect(clusterOverviewOf(health)).toMatchObject({ tone: 'good', findings: [] });
   expect((await run(check)).code).toBe(0);
-  expect((await run(doctor)).text).toMatch(/^\d+ checks: 0 failed, 0 warning, 0 unknown/);
+  expect((await run(doctor)).text).toMatch(/^\d+ checks: 0 failed, 0 warnings, 0 unknown/);
   expect((await run(status)).text.split('\n').slice(0, 7)).toEqual([
     'Healthy: the cluster tolerates 1 node failure.',
     'Stored: 7 objects, in 30 B on the disks.',
