@@ -10,6 +10,7 @@ import { NodeKeyFiles } from './copies/node-key-files.ts';
 import { KeyCopies } from './copies/key-copies.ts';
 import { KeyErasure } from './erasure/key-erasure.ts';
 import { KmsKeys } from './kms-keys.ts';
+import { vaultSample } from './vault-secrets.ts';
 import { VaultTransit } from './vault-transit.ts';
 import { natsStoreOf } from '../../cluster/nats-server/nats-conf.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -24,7 +25,9 @@ const UNREADABLE_KEYS_MAX = 10;
 export function startKms(node: MetadataContext, { clock, random, logger, metrics, spaceAccounts }: Runtime) {
   const { config, time, gate, metadata, clusterKey, previousKey, directory, outdatedMirrors } = node;
   const runtime = { clock, random, metrics, logger: logger.child({ part: 'key service' }) };
-  const vault = config.vault && new VaultTransit(config.vault, runtime);
+  const vault =
+    config.vault &&
+    new VaultTransit(config.vault, { ...runtime, sample: () => vaultSample(metadata.kmsKeys.unordered()) });
   const copies = keyCopiesOf(node, runtime);
   const erasure = new KeyErasure({
     ...runtime,

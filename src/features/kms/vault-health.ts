@@ -1,4 +1,5 @@
-// Tracks whether this node can use Vault, from a periodic health check and from the outcome of real requests.
+// Tracks whether this node can use Vault, from periodic checks of the server and of the login, and from the
+// outcome of real requests.
 
 import { messageOf } from '../../base/core/errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -7,11 +8,15 @@ import { Task } from '../../base/platform/task.ts';
 import type { VaultServer } from './vault-server.ts';
 
 const CHECK_INTERVAL_MS = 15_000;
+/** Vault writes each check of the login to its audit log. */
+const ACCESS_INTERVAL_MS = 60_000;
 /** A failed request counts for this long unless another one succeeds. */
 const FAILURE_EXPIRY_MS = 5 * 60_000;
 
 export interface VaultHealthParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly server: Pick<VaultServer, 'checkHealth'>;
+  /** Tries the login, and reports to `recordSuccess` or `recordFailure` if it makes a request for a key. */
+  readonly tryAccess: (isFailing: boolean) => Promise<void>;
 }
 
 export class VaultHealth {
@@ -19,6 +24,7 @@ export class VaultHealth {
   readonly #stopping = new AbortController();
   readonly #gauge: GaugeMetric;
   #hasObserved = false;
+  #accessTriedMs = -Infinity;
   #checkProblem: string | undefined;
   #failure: { readonly reason: string; readonly untilMs: number } | undefined;
   #logged: string | undefined;
@@ -27,15 +33,14 @@ export class VaultHealth {
     this.#parts = parts;
     this.#gauge = parts.metrics.gauge(
       'predastore_vault_up',
-      '1 if this node last found Vault reachable and unsealed',
+      '1 if this node last found Vault reachable and unsealed, and its login valid',
     );
   }
 
   /** Why Vault cannot be used; undefined if it could when this node last looked. */
   get problem(): string | undefined {
     if (!this.#hasObserved) return 'it has not been checked yet';
-    const isRecent = this.#failure !== undefined && this.#parts.clock.monotonicMs() < this.#failure.untilMs;
-    return this.#checkProblem ?? (isRecent ? this.#failure?.reason : undefined);
+    return this.#checkProblem ?? this.#recentFailure();
   }
 
   start(): void {
@@ -61,13 +66,28 @@ export class VaultHealth {
     this.#publish();
   }
 
+  #recentFailure(): string | undefined {
+    const { reason, untilMs = -Infinity } = this.#failure ?? {};
+    return this.#parts.clock.monotonicMs() < untilMs ? reason : undefined;
+  }
+
   async #check(task: Task): Promise<void> {
     const problem = await this.#parts.server.checkHealth();
-    if (problem !== undefined) task.noteFailure(problem);
+    const hasReturned = problem === undefined && this.#checkProblem !== undefined;
     // The outage that made requests fail is over.
-    else if (this.#checkProblem !== undefined) this.#failure = undefined;
+    if (hasReturned) this.#failure = undefined;
     this.#checkProblem = problem;
+    if (problem === undefined) await this.#tryAccessIfDue(hasReturned);
     this.#publish();
+    if (this.problem !== undefined) task.noteFailure(this.problem);
+  }
+
+  async #tryAccessIfDue(hasReturned: boolean): Promise<void> {
+    const nowMs = this.#parts.clock.monotonicMs();
+    const isFailing = this.#recentFailure() !== undefined;
+    if (!isFailing && !hasReturned && nowMs - this.#accessTriedMs < ACCESS_INTERVAL_MS) return;
+    this.#accessTriedMs = nowMs;
+    await this.#parts.tryAccess(isFailing);
   }
 
   #publish(): void {

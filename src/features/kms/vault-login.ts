@@ -3,22 +3,30 @@
 // A token from a file is renewed for as long as Vault allows, so a periodic one lasts while the node runs. An
 // AppRole token is replaced before it expires, and after a 403. Every login leaves a token in Vault, so the
 // latter is rate-limited.
+//
+// A failed login is never `peer-rejected`, because it says nothing about a key.
 
 import type { VaultConfig, VaultLoginConfig } from '../../contracts/config/config.ts';
 import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { readSecretFile } from '../../base/platform/text-file.ts';
 import { Task } from '../../base/platform/task.ts';
-import type { VaultForbidden, VaultServer } from './vault-server.ts';
+import { VaultForbidden, type VaultServer } from './vault-server.ts';
 
 const RENEW_MS_MIN = 60_000;
 const RENEW_MS_MAX = 3_600_000;
 /** An AppRole token is used for this part of its lifetime. */
 const LIFETIME_FRACTION = 0.8;
-/** The least time between two logins after Vault has called a token invalid or has refused a login. */
+/** The least time between two logins after Vault has called a token invalid or has denied a login. */
 const LOGIN_PAUSE_MS = 10_000;
 /** The same after a plain "permission denied", which is more often the policy than a revoked token. */
 const DENIED_LOGIN_PAUSE_MS = 5 * 60_000;
+/**
+ * How long a secret id that Vault has refused is not sent again. By default, Vault locks a role id for all
+ * nodes after five failures, and forgets them only after 15 minutes without one. This pause leaves such a gap
+ * even if three nodes have an old secret id.
+ */
+const REFUSED_SECRET_PAUSE_MS = 3_600_000;
 
 export interface VaultLoginParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly config: Pick<VaultConfig, 'login'>;
@@ -29,6 +37,8 @@ export interface VaultLoginParts extends Pick<Runtime, 'clock' | 'logger'> {
 interface Session {
   readonly token: Promise<string>;
   untilMs: number;
+  /** The secret id, if the login has failed. */
+  failedSecretId?: string;
 }
 
 export class VaultLogin {
@@ -60,9 +70,24 @@ export class VaultLogin {
   async token(): Promise<string> {
     const { config, clock } = this.#parts;
     if (config.login.kind === 'token') return secretIn(config.login.file);
-    if (this.#session === undefined || clock.monotonicMs() >= this.#session.untilMs)
+    const { untilMs = -Infinity, failedSecretId } = this.#session ?? {};
+    const hasNewSecret =
+      failedSecretId !== undefined && failedSecretId !== secretIn(config.login.secretIdFile);
+    if (this.#session === undefined || clock.monotonicMs() >= untilMs || hasNewSecret)
       this.#session = this.#logIn(config.login);
     return this.#session.token;
+  }
+
+  /** Throws unless Vault confirms that the token is valid. Vault's `default` policy allows this request. */
+  async verify(token: string): Promise<void> {
+    try {
+      const { data } = await this.#parts.server.ask({ path: 'auth/token/lookup-self', token });
+      if (data === undefined) throw new PredastoreError('peer-protocol', 'the answer of Vault has no data');
+    } catch (error) {
+      const hint = error instanceof VaultForbidden ? '; it has ended, or lacks the policy "default"' : '';
+      const problem = `Vault does not confirm the token (${messageOf(error)})${hint}`;
+      throw new PredastoreError('peer-unreachable', problem, error);
+    }
   }
 
   /**
@@ -85,7 +110,7 @@ export class VaultLogin {
     const { server, clock } = this.#parts;
     const body = { role_id: roleId, secret_id: secretIn(secretIdFile) };
     const token = server
-      .post({ path: `auth/${mount}/login`, body })
+      .ask({ path: `auth/${mount}/login`, body })
       .then(({ auth }) => {
         const issued = auth?.['client_token'];
         if (typeof issued !== 'string')
@@ -94,8 +119,14 @@ export class VaultLogin {
         return issued;
       })
       .catch((error: unknown) => {
-        session.untilMs = clock.monotonicMs() + (errorCodeOf(error) === 'peer-rejected' ? LOGIN_PAUSE_MS : 0);
-        throw error;
+        const { pauseMs, advice } = afterFailedLogin(error, secretIdFile);
+        session.untilMs = clock.monotonicMs() + pauseMs;
+        session.failedSecretId = body.secret_id;
+        throw new PredastoreError(
+          'peer-unreachable',
+          `the login failed (${messageOf(error)})${advice}`,
+          error,
+        );
       });
     const session: Session = { token, untilMs: Infinity };
     return session;
@@ -106,7 +137,7 @@ export class VaultLogin {
     const { server } = this.#parts;
     try {
       const request = { path: 'auth/token/renew-self', body: {}, token: await this.token() };
-      const lifetimeMs = lifetimeOf((await server.post(request)).auth);
+      const lifetimeMs = lifetimeOf((await server.ask(request)).auth);
       const isCapped = lifetimeMs < this.#lifetimeMs - RENEW_MS_MIN;
       this.#warnOnce(isCapped ? 'it is reaching its maximum lifetime; replace it' : '');
       this.#lifetimeMs = lifetimeMs;
@@ -123,6 +154,21 @@ export class VaultLogin {
       this.#parts.logger.warn('The Vault token was not renewed', { reason });
     this.#warning = reason;
   }
+}
+
+function afterFailedLogin(
+  error: unknown,
+  file: string,
+): { readonly pauseMs: number; readonly advice: string } {
+  // Vault does not count the attempts that it denies because the role is locked.
+  if (error instanceof VaultForbidden) {
+    const advice =
+      '; Vault may have locked the role because a node has an old secret id (vault read sys/locked-users)';
+    return { pauseMs: LOGIN_PAUSE_MS, advice };
+  }
+  if (errorCodeOf(error) !== 'peer-rejected') return { pauseMs: 0, advice: '' };
+  const advice = `; the node tries again after a change of ${file}, or after an hour`;
+  return { pauseMs: REFUSED_SECRET_PAUSE_MS, advice };
 }
 
 /** In milliseconds; zero for a token that does not expire. */

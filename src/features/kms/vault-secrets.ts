@@ -1,5 +1,6 @@
 // Wraps and unwraps the secrets of KMS keys that Vault protects, and turns its failures into S3 errors.
 
+import type { KmsKeyRecord } from '../../contracts/records.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { CustomerKey } from '../../objects/customer-key.ts';
@@ -20,6 +21,13 @@ export interface WrappedSecret {
 export interface VaultSecretsParts extends Pick<Runtime, 'clock' | 'logger'> {
   /** Absent if the configuration has no `[vault]`. */
   readonly vault?: KeyWrapper | undefined;
+}
+
+/** The newest secret of an enabled key that Vault wraps, with which a node can test its access. */
+export function vaultSample(keys: readonly KmsKeyRecord[]): Omit<WrappedSecret, 'arn'> | undefined {
+  const key = keys.find(({ state, guard }) => state === 'enabled' && guard !== undefined);
+  const [vaultKey, wrapped] = [key?.guard, key?.secrets.at(-1)];
+  return vaultKey === undefined || wrapped === undefined ? undefined : { vaultKey, wrapped };
 }
 
 export class VaultSecrets {

@@ -1,7 +1,7 @@
 // Sends HTTP requests to HashiCorp Vault or OpenBao.
 //
-// Errors: `peer-rejected` if Vault refuses and a retry will not help, `peer-unreachable` if it cannot answer
-// now.
+// Errors: `peer-rejected` if Vault itself refuses and a retry will not help, `peer-unreachable` if it cannot
+// answer now or a proxy answers in its place.
 // Invariant: requests go only to configured addresses, and a redirect is followed only over HTTPS.
 
 import { readFile } from 'node:fs/promises';
@@ -12,12 +12,12 @@ import { trustedAuthorities } from '../../base/platform/trusted-authorities.ts';
 
 const ANSWER_BYTES_MAX = 64 * 1024;
 const REDIRECTS_MAX = 2;
+const BAD_REQUEST = 400;
 const FORBIDDEN = 403;
-const REFUSALS: ReadonlySet<number> = new Set([400, FORBIDDEN, 404]);
 const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 307, 308]);
 /**
- * Recent versions add this to the 403 for an expired or revoked token. Older ones say only "permission
- * denied".
+ * Recent versions add this to the 403 for an expired or revoked token. Older ones and OpenBao say only
+ * "permission denied".
  */
 const INVALID_TOKEN = /\b(invalid|bad) token\b/;
 /** https://developer.hashicorp.com/vault/api-docs/system/health */
@@ -29,7 +29,8 @@ const HEALTH_PROBLEMS: Readonly<Record<number, string>> = {
 export interface VaultRequest {
   /** Below `/v1/`. */
   readonly path: string;
-  readonly body: object;
+  /** Absent for a GET. */
+  readonly body?: object;
   readonly token?: string;
 }
 
@@ -52,16 +53,17 @@ export class VaultServer {
     this.#config = config;
   }
 
-  async post({ path, body, token }: VaultRequest): Promise<VaultAnswer> {
+  async ask({ path, body, token }: VaultRequest): Promise<VaultAnswer> {
     const { namespace, timeoutMs } = this.#config;
-    const text = JSON.stringify(body);
+    const [method, text] = body === undefined ? ['GET'] : ['POST', JSON.stringify(body)];
     const headers = {
-      'content-type': 'application/json',
-      'content-length': String(Buffer.byteLength(text)),
+      ...(text === undefined
+        ? {}
+        : { 'content-type': 'application/json', 'content-length': String(Buffer.byteLength(text)) }),
       ...(token === undefined ? {} : { 'x-vault-token': token }),
       ...(namespace === undefined ? {} : { 'x-vault-namespace': namespace }),
     };
-    const outgoing = { method: 'POST', headers, body: text, signal: AbortSignal.timeout(timeoutMs) };
+    const outgoing = { method, headers, body: text, signal: AbortSignal.timeout(timeoutMs) };
     let { address } = this.#config;
     for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects += 1) {
       const answer = await this.#send(urlOf(address, path), outgoing);
@@ -77,7 +79,7 @@ export class VaultServer {
     const url = urlOf(address, 'sys/health?standbyok=true&perfstandbyok=true');
     try {
       const { status, text } = await this.#send(url, { signal: AbortSignal.timeout(timeoutMs) });
-      // A proxy may hide this path, so a 4xx says nothing against Vault. Its own 503 is not Vault's JSON.
+      // A proxy may hide this path, so a 4xx proves nothing. Its own 503 is not Vault's JSON.
       if (status < 500) return undefined;
       return (
         (text.includes('"sealed"') ? HEALTH_PROBLEMS[status] : undefined) ?? `${url.host}: status ${status}`
@@ -132,21 +134,27 @@ function parseAnswer({ status, text }: TextResponse): VaultAnswer {
       throw new PredastoreError('peer-protocol', 'the answer of Vault is not JSON');
     }
   }
-  const reason = reasonIn(text) ?? `status ${status}`;
+  const reason = reasonIn(text);
+  if (reason === undefined)
+    throw new PredastoreError('peer-unreachable', `status ${status}, without an error message of Vault`);
   if (status === FORBIDDEN) throw new VaultForbidden(reason);
-  throw new PredastoreError(REFUSALS.has(status) ? 'peer-rejected' : 'peer-unreachable', reason);
+  // Vault answers 400 for a missing key. Its 404 means a missing engine, which affects all keys.
+  throw new PredastoreError(status === BAD_REQUEST ? 'peer-rejected' : 'peer-unreachable', reason);
 }
 
-/** Vault formats most errors as `2 errors occurred:\n\t* permission denied\n\t* invalid token\n\n`. */
+/**
+ * Undefined unless the text is Vault's list of errors. Vault formats most of them as
+ * `2 errors occurred:\n\t* permission denied\n\t* invalid token\n\n`.
+ */
 function reasonIn(text: string): string | undefined {
   try {
     const { errors } = JSON.parse(text) as { readonly errors?: readonly unknown[] };
-    const lines = (errors ?? []).flatMap((error) => String(error).split('\n'));
+    const lines = (errors ?? []).flatMap((error) => (typeof error === 'string' ? error.split('\n') : []));
     const reasons = lines.map((line) => line.replace(/^\s*\* /, '').trim());
     return (
       reasons.filter((line) => line !== '' && !/^\d+ errors? occurred:$/.test(line)).join(', ') || undefined
     );
   } catch {
-    return undefined; // A proxy answers in HTML, and the status says enough.
+    return undefined; // A proxy answers in text or HTML.
   }
 }

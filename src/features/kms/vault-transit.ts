@@ -1,7 +1,7 @@
 // Wraps and unwraps secrets with the transit engine of HashiCorp Vault or OpenBao.
 //
 // Protocol: https://developer.hashicorp.com/vault/api-docs/secret/transit (encrypt, decrypt).
-// Errors: `peer-rejected` if Vault refuses, any other code if it cannot answer now.
+// Errors: `peer-rejected` only if Vault itself refuses this key to a valid token. All else is an outage.
 
 import type { VaultConfig } from '../../contracts/config/config.ts';
 import { errorCodeOf, PredastoreError } from '../../base/core/errors.ts';
@@ -9,18 +9,29 @@ import { VaultHealth, type VaultHealthParts } from './vault-health.ts';
 import { VaultLogin } from './vault-login.ts';
 import { VaultForbidden, VaultServer, type VaultAnswer } from './vault-server.ts';
 
+export interface VaultTransitParts extends Omit<VaultHealthParts, 'server' | 'tryAccess'> {
+  /** A stored secret that Vault has wrapped. Undefined if no enabled key depends on Vault. */
+  readonly sample: () => { readonly vaultKey: string; readonly wrapped: string } | undefined;
+}
+
 export class VaultTransit {
   readonly #mount: string;
   readonly #server: VaultServer;
   readonly #login: VaultLogin;
   readonly #health: VaultHealth;
+  readonly #sample: VaultTransitParts['sample'];
 
-  constructor(config: VaultConfig, runtime: Omit<VaultHealthParts, 'server'>) {
+  constructor(config: VaultConfig, { sample, ...runtime }: VaultTransitParts) {
     const server = new VaultServer(config);
     this.#mount = config.mount;
     this.#server = server;
     this.#login = new VaultLogin({ ...runtime, config, server });
-    this.#health = new VaultHealth({ ...runtime, server });
+    this.#health = new VaultHealth({
+      ...runtime,
+      server,
+      tryAccess: (isFailing) => this.#tryAccess(isFailing),
+    });
+    this.#sample = sample;
   }
 
   /** See `VaultHealth.problem`. */
@@ -48,31 +59,48 @@ export class VaultTransit {
     return Buffer.from(await this.#call(`decrypt/${encodeURIComponent(name)}`, body, 'plaintext'), 'base64');
   }
 
+  /**
+   * Looks up the token, which leaves no use of a key in Vault's audit log. A policy or a proxy may forbid
+   * that, so a real request decides if the lookup fails. Only a real request ends a failure.
+   */
+  async #tryAccess(isFailing: boolean): Promise<void> {
+    const sample = this.#sample();
+    if (sample === undefined) return;
+    if (!isFailing) {
+      const [lookup] = await Promise.allSettled([this.#login.token().then((one) => this.#login.verify(one))]);
+      if (lookup.status === 'fulfilled') return;
+    }
+    // The request records its own outcome.
+    await Promise.allSettled([this.unwrap(sample.vaultKey, sample.wrapped).then((secret) => secret.fill(0))]);
+  }
+
   async #call(path: string, body: object, field: string): Promise<string> {
-    let token: string | undefined;
     try {
-      token = await this.#login.token();
-      const value = (await this.#post(`${this.#mount}/${path}`, body, token)).data?.[field];
+      const value = (await this.#post(`${this.#mount}/${path}`, body)).data?.[field];
       if (typeof value !== 'string')
         throw new PredastoreError('peer-protocol', `the answer of Vault has no ${field}`);
       this.#health.recordSuccess();
       return value;
     } catch (error) {
-      // Refusing one transit key is Vault's job. Refusing the login makes all keys unusable.
-      if (token === undefined || errorCodeOf(error) !== 'peer-rejected') this.#health.recordFailure(error);
+      // A Vault that refuses one transit key works as it should.
+      if (errorCodeOf(error) === 'peer-rejected') this.#health.recordSuccess();
+      else this.#health.recordFailure(error);
       throw error;
     }
   }
 
   /** Retries once if Vault answers 403 and there is another token. */
-  async #post(path: string, body: object, token: string): Promise<VaultAnswer> {
+  async #post(path: string, body: object, replacement?: string): Promise<VaultAnswer> {
+    const token = replacement ?? (await this.#login.token());
     try {
-      return await this.#server.post({ path, body, token });
+      return await this.#server.ask({ path, body, token });
     } catch (error) {
-      const next =
-        error instanceof VaultForbidden ? await this.#login.replacementFor(token, error) : undefined;
-      if (next === undefined) throw error;
-      return this.#server.post({ path, body, token: next });
+      if (!(error instanceof VaultForbidden)) throw error;
+      const next = replacement === undefined ? await this.#login.replacementFor(token, error) : undefined;
+      if (next !== undefined) return this.#post(path, body, next);
+      // A plain 403 may also mean that the token has ended.
+      if (!error.isTokenInvalid) await this.#login.verify(token);
+      throw error;
     }
   }
 }

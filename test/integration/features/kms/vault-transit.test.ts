@@ -29,6 +29,8 @@ let questions = 0;
 let tokens = new Set();
 let logins = 0;
 let redirectTo = '';
+/** The status and the body that a proxy sends instead of asking Vault, by path. */
+let proxyAnswer;
 /** Every request: the port, the path, and the token. */
 let seen = [];
 
@@ -46,11 +48,12 @@ function transitAnswer(path, { plaintext, ciphertext }) {
 function answerTo({ url, headers }, body) {
   if (url.includes('/sys/health'))
     return mood === 'sealed' ? [503, { sealed: true }] : [200, { sealed: false }];
-  questions += 1;
+  if (!url.endsWith('-self')) questions += 1;
   if (mood === 'sealed') return [503, { errors: ['Vault is sealed'] }];
   if (url.endsWith('/login')) {
     logins += 1;
     if (mood === 'refusing logins') return [400, { errors: ['invalid role or secret ID'] }];
+    if (mood === 'locked') return [403, { errors: ['permission denied'] }];
     tokens.add(`hvs.${logins}`);
     return [200, { auth: { client_token: `hvs.${logins}`, lease_duration: 86_400 } }];
   }
@@ -59,6 +62,7 @@ function answerTo({ url, headers }, body) {
       403,
       { errors: mood === 'old version' ? ['permission denied'] : ['permission denied', 'invalid token'] },
     ];
+  if (url.endsWith('-self')) return [200, { data: { ttl: 86_400 }, auth: { lease_duration: 86_400 } }];
   if (mood === 'denying') return [403, { errors: ['permission denied'] }];
   return [200, { data: transitAnswer(url, JSON.parse(body)) }];
 }
@@ -66,6 +70,8 @@ function answerTo({ url, headers }, body) {
 function serve(request, response) {
   void textOf(request).then((body) => {
     seen.push({ port: request.socket.localPort, path: request.url, token: request.headers['x-vault-token'] });
+    const own = proxyAnswer?.(request.url);
+    if (own !== undefined) return void response.writeHead(own[0]).end(own[1]);
     const [status, document] = answerTo(request, body);
     if (mood !== 'silent') response.writeHead(status).end(JSON.stringify(document));
   });
@@ -88,12 +94,16 @@ const appRole = { kind: 'approle', mount: 'approle', roleId: 'role', secretIdFil
 let address;
 let transit;
 
-function transitWith(settings = {}) {
+function transitWith(settings = {}, sample) {
   const login = { kind: 'token', file: secretFile };
   const config = { address, redirectAddresses: [], login, mount: 'transit', timeoutMs: 5_000, ...settings };
   const [clock, gauges] = [new TestClock(), new Map()];
   const metrics = { gauge: (name) => ({ set: (value) => gauges.set(name, value) }) };
-  return { client: new VaultTransit(config, { clock, logger: silentLogger, metrics }), clock, gauges };
+  return {
+    client: new VaultTransit(config, { clock, logger: silentLogger, metrics, sample: () => sample }),
+    clock,
+    gauges,
+  };
 }
 
 beforeAll(async () => {
@@ -103,6 +113,7 @@ beforeAll(async () => {
 });
 beforeEach(() => {
   [mood, tokens, logins, seen] = ['well', new Set([TOKEN]), 0, []];
+  proxyAnswer = undefined;
 });
 afterAll(() => {
   for (const server of servers) {
@@ -193,7 +204,7 @@ test('a policy that refuses, and a login that is refused, do not cause a login f
   mood = 'refusing logins';
   const refused = transitWith({ login: appRole }).client;
   for (let round = 0; round < 3; round += 1) await expect(refused.wrap('tenant', master)).rejects.toThrow();
-  expect([logins, refused.problem]).toEqual([3, 'invalid role or secret ID']);
+  expect([logins, refused.problem]).toEqual([3, expect.stringContaining('invalid role or secret ID')]);
 });
 
 test.each(['well', 'old version'])('a revoked token costs one login and no failure (%s)', async (version) => {
@@ -204,6 +215,85 @@ test.each(['well', 'old version'])('a revoked token costs one login and no failu
   const secrets = await Promise.all([1, 2, 3].map(() => client.unwrap('tenant', wrapped)));
   expect(secrets).toEqual([master, master, master]);
   expect(logins).toBe(2);
+});
+
+const SAMPLE = { vaultKey: 'tenant', wrapped: `vault:v1:${master.toString('base64')}` };
+const answering = (status, text) => () => (proxyAnswer = () => [status, text]);
+const OUTAGES = {
+  '404 from a proxy': answering(404, '404 page not found\n'),
+  '400 from a proxy': answering(400, '<html>Bad Request</html>'),
+  '403 from a proxy': answering(403, '{"message":"Forbidden"}'),
+  'errors in another format': answering(400, '{"errors":[{"code":"no-route"}]}'),
+  'a login page': answering(200, '<html>Sign in</html>'),
+  'another JSON service': answering(200, '{}'),
+  'an ended token': () => tokens.clear(),
+  'an ended token at OpenBao': () => {
+    tokens.clear();
+    mood = 'old version';
+  },
+};
+const OUTAGES_OF_REQUESTS = {
+  ...OUTAGES,
+  'a missing engine': answering(404, '{"errors":["no handler for route"]}'),
+};
+
+/** Runs the periodic checks until `condition` holds. */
+const checkUntil = (clock, condition) =>
+  until(async () => {
+    await clock.advance(15_000);
+    return condition();
+  });
+
+test.each(Object.keys(OUTAGES_OF_REQUESTS))('%s is an outage, and refuses no key', async (outage) => {
+  const { client, gauges } = transitWith();
+  const { start } = kmsNodes(client);
+  await start().answer({ action: 'create', account, alias: 'a', guard: 'tenant' });
+  OUTAGES_OF_REQUESTS[outage]();
+  await expect(start().choose(account, 'alias/a')).rejects.toMatchObject({ code: 'ServiceUnavailable' });
+  expect([client.problem, gauges.get('predastore_vault_up')]).toEqual([expect.any(String), 0]);
+});
+
+test.each(Object.keys(OUTAGES))('%s is reported without a client, and so is its end', async (outage) => {
+  const { client, clock } = transitWith({}, SAMPLE);
+  client.start();
+  await checkUntil(clock, () => client.problem === undefined);
+  expect(seen.filter(({ path }) => path.includes('/transit/'))).toEqual([]);
+  OUTAGES[outage]();
+  await checkUntil(clock, () => client.problem !== undefined);
+  [mood, tokens, proxyAnswer] = ['well', new Set([TOKEN]), undefined];
+  await checkUntil(clock, () => client.problem === undefined);
+  client.stop();
+});
+
+test('a proxy that passes only the transit engine is no outage', async () => {
+  proxyAnswer = (path) => (path.includes('/transit/') ? undefined : [404, 'not found']);
+  const { client, clock } = transitWith({}, SAMPLE);
+  client.start();
+  await checkUntil(clock, () => client.problem !== 'it has not been checked yet');
+  client.stop();
+  expect([client.problem, questions > 0]).toEqual([undefined, true]);
+});
+
+test('a refused secret id is an outage, and is repeated only after an hour or when its file changes', async () => {
+  const secretIdFile = join(directory, 'secret-id');
+  writeFileSync(secretIdFile, 'old', { mode: 0o600 });
+  const { client, clock } = transitWith({ login: { ...appRole, secretIdFile } });
+  const fails = () =>
+    expect(client.wrap('tenant', master)).rejects.toMatchObject({ code: 'peer-unreachable' });
+  mood = 'refusing logins';
+  for (let minute = 0; minute < 90; minute += 1) {
+    await fails();
+    await clock.advance(60_000);
+  }
+  expect(logins).toBe(2);
+
+  writeFileSync(secretIdFile, 'new');
+  mood = 'locked';
+  await fails();
+  expect([logins, client.problem]).toEqual([3, expect.stringContaining('locked the role')]);
+  mood = 'well';
+  await clock.advance(10_000);
+  await expect(client.wrap('tenant', master)).resolves.toMatch(/^vault:v1:/);
 });
 
 test('the path of the address and the AppRole mount are used', async () => {

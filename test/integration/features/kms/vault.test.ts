@@ -27,18 +27,23 @@ let isFrozen = false;
   });
   afterAll(() => vault?.close());
 
-  const transitOf = (login, clock) => {
+  const transitOf = (login, clock, mount = 'transit') => {
     const config = {
       address: vault.address,
       redirectAddresses: [],
       login,
-      mount: 'transit',
+      mount,
       caFile: vault.caFile,
       get timeoutMs() {
         return isFrozen ? 1_000 : 20_000;
       },
     };
-    return new VaultTransit(config, { clock, logger: silentLogger, metrics: noMetrics });
+    return new VaultTransit(config, {
+      clock,
+      logger: silentLogger,
+      metrics: noMetrics,
+      sample: () => undefined,
+    });
   };
   async function byToken(options) {
     const { auth } = await vault.ask('auth/token/create', { policies: ['predastore'], ...options });
@@ -97,6 +102,38 @@ let isFrozen = false;
     await expect(node.choose(account, 'alias/a')).resolves.toMatchObject({ generation: 1 });
     const elsewhere = { action: 'create', account, alias: 'b', guard: 'other' };
     await expect(node.answer(elsewhere)).rejects.toThrow(/^Vault key other: permission denied$/);
+  });
+
+  test('nodes with an old secret id do not lock the role for the others', async () => {
+    const { role_id: roleId } = (await vault.ask('auth/approle/role/predastore/role-id', null)).data;
+    const { secret_id: secretId } = (await vault.ask('auth/approle/role/predastore/secret-id')).data;
+    const clock = new TestClock();
+    const nodeWith = async (name, secret) =>
+      transitOf(
+        { kind: 'approle', mount: 'approle', roleId, secretIdFile: await vault.file(name, secret) },
+        clock,
+      );
+    const wrap = (node) => node.wrap('predastore', Buffer.alloc(32));
+    const stale = [await nodeWith('first', 'old'), await nodeWith('second', 'old')];
+    for (let minute = 0; minute < 15; minute += 1) {
+      for (const node of stale) await expect(wrap(node)).rejects.toThrow('invalid role or secret ID');
+      await clock.advance(60_000);
+    }
+    await expect(wrap(await nodeWith('third', secretId))).resolves.toMatch(/^vault:v/);
+    await vault.file('first', secretId);
+    await expect(wrap(stale[0])).resolves.toMatch(/^vault:v/);
+  });
+
+  test('a deleted transit key is refused, and a missing engine is an outage', async () => {
+    const { login } = await byToken({ policies: ['root'] });
+    const transit = transitOf(login, new TestClock());
+    await expect(transit.unwrap('absent', 'vault:v1:AAAA')).rejects.toMatchObject({ code: 'peer-rejected' });
+    expect(transit.problem).toBeUndefined();
+    const elsewhere = transitOf(login, new TestClock(), 'unmounted');
+    await expect(elsewhere.wrap('predastore', Buffer.alloc(32))).rejects.toMatchObject({
+      code: 'peer-unreachable',
+    });
+    expect(elsewhere.problem).toMatch(/no handler for route/);
   });
 
   test('a sealed or frozen Vault causes a bounded delay, and is used again when it is back', async () => {
