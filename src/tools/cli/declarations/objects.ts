@@ -38,9 +38,9 @@ export const GET = {
   details: `Like cp, the command keeps the permissions and the owner of FILE, follows a symbolic link, and writes into a
 device or a pipe. A regular file changes only when the download is complete.
 
-With -r, it writes only regular files, and follows no link out of the directory. It names
-each object that it cannot read or give a file of its own, such as a//b beside
-a/b. It fetches the others, and then fails. It skips the empty markers of folders, and deletes no file.`,
+With -r, it writes only regular files, and follows no link to a file outside the directory. It names each
+object that it cannot read or give a file of its own, such as a//b beside a/b. It fetches the others, and
+then fails. It skips the empty markers of folders, and deletes no file.`,
   shared: STORE,
 } as const;
 

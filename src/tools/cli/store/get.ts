@@ -3,7 +3,7 @@
 
 import { createHash } from 'node:crypto';
 import { constants, fstatSync, type Stats } from 'node:fs';
-import { open, stat } from 'node:fs/promises';
+import { lstat, open, stat } from 'node:fs/promises';
 import { basename, join, posix, resolve, sep } from 'node:path';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import { counted } from '../../../base/core/amounts.ts';
@@ -158,7 +158,8 @@ async function getFolder(
 
 /**
  * Resolves with the reason if a key must not be written to `file`. A tenant chooses the key, which may be
- * `../../.ssh/authorized_keys`, or the name of a link, a device or a pipe in the directory.
+ * `../../.ssh/authorized_keys`, or the name of a link, a device or a pipe in the directory. A link to a
+ * folder is followed wherever it leads, because users keep parts of a directory on other disks that way.
  */
 async function targetBelow(
   { directory, root, realRoot }: Readonly<Record<'directory' | 'root' | 'realRoot', string>>,
@@ -169,7 +170,8 @@ async function targetBelow(
   const target = await findTarget(file);
   if (target === undefined) return `${file}: ${DANGLING}`;
   if (target.existing?.isDirectory() === true) return `${file}: that is a folder`;
-  if (!target.path.startsWith(join(realRoot, sep)))
+  const isOutside = !target.path.startsWith(join(realRoot, sep));
+  if (isOutside && target.existing !== undefined && (await lstat(file)).isSymbolicLink())
     return `${file}: a symbolic link leads out of ${directory}`;
   return target.existing?.isFile() === false ? `${file}: that is not a regular file` : target;
 }

@@ -1,4 +1,4 @@
-// `get` treats its target as `cp` does, and with -r no key reaches anything outside of the directory.
+// `get` treats its target as `cp` does, and with -r a key leaves the directory only through a link to a folder.
 
 import { execFileSync, spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
@@ -106,7 +106,7 @@ asRoot.each([
   expect(fs.readdirSync(at('.'))).toEqual(['file']);
 });
 
-test.each(['', ' --dry-run'])('get -r%s follows links only within its directory', async (option) => {
+test.each(['', ' --dry-run'])('get -r%s follows no link to a file outside', async (option) => {
   for (const name of ['out', 'outside']) fs.mkdirSync(at(name));
   for (const name of ['out/v1', 'out/v2']) fs.writeFileSync(at(name), 'old');
   const links = { leaf: '../file', folder: '../outside', dangling: '../new', first: 'v1', latest: 'v2' };
@@ -116,17 +116,16 @@ test.each(['', ' --dry-run'])('get -r%s follows links only within its directory'
   execFileSync('mkfifo', [at('out/pipe')]);
   for (const key of ['leaf', 'folder/deep/key', 'dangling', 'first', 'latest', 'v2', 'pipe']) await put(key);
   const { code, told } = await run(`get -r photos DIR/alias${option}`);
-  expect(code).toMatch(/^3 objects .* and 5 left out$/);
+  expect(code).toMatch(/^4 objects .* and 4 left out$/);
   expect(told.sort()).toEqual([
     'left out dangling: DIR/alias/dangling: a symbolic link in that path leads to nothing',
-    'left out folder/deep/key: DIR/alias/folder/deep/key: a symbolic link leads out of DIR/alias',
     'left out latest: another key was written to DIR/alias/latest',
     'left out leaf: DIR/alias/leaf: a symbolic link leads out of DIR/alias',
     'left out pipe: DIR/alias/pipe: that is not a regular file',
   ]);
-  expect([read('file'), fs.readdirSync(at('outside')), fs.existsSync(at('new'))]).toEqual([
+  expect([read('file'), fs.existsSync(at('outside/deep/key')), fs.existsSync(at('new'))]).toEqual([
     'old contents',
-    [],
+    option === '',
     false,
   ]);
   expect(['out/v1', 'out/v2', 'out/file'].map(read)).toEqual(
