@@ -9,11 +9,12 @@
 
 import { fstatSync, writeFileSync } from 'node:fs';
 import type { Writable } from 'node:stream';
+import { inspect } from 'node:util';
 import { messageOf, systemCodeOf } from '../core/errors.ts';
 
 /** 128 + SIGPIPE, as a shell has it for a program whose reader went away (`predastore ls | head`). */
 export const NOT_READ = 141;
-const NOT_WRITTEN = 1;
+const FAILED = 1;
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 let isCommand = false;
@@ -24,6 +25,11 @@ const failedStreams = new Set<Writable>();
 /** Declares that this process is a command, whose output is its result, and not a node. */
 export function runAsCommand(program: string): void {
   isCommand = true;
+  // Node.js would end the process at once. It also passes an unhandled rejection here.
+  process.on('uncaughtException', (error) => {
+    process.stderr.write(`${program}: internal error: ${inspect(error)}\n`);
+    exitProcess(FAILED);
+  });
   for (const stream of [process.stdout, process.stderr]) {
     if (fstatSync(stream.fd).isFile()) completeShortWrites(stream);
     stream.on('error', (error) => {
@@ -31,7 +37,7 @@ export function runAsCommand(program: string): void {
       failedStreams.add(stream);
       if (stream === process.stdout && !isNotRead(error))
         process.stderr.write(`${program}: cannot write to standard output: ${messageOf(error)}\n`);
-      exitProcess(isNotRead(error) ? NOT_READ : NOT_WRITTEN);
+      exitProcess(isNotRead(error) ? NOT_READ : FAILED);
     });
   }
 }

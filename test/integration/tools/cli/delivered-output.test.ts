@@ -34,8 +34,8 @@ function wordsOf(line) {
 }
 
 /** Resolves once the program has printed or ended. Nothing reads its output yet. */
-async function behindBacklog(line) {
-  const preload = `data:text/javascript,${encodeURIComponent(BACKLOG)}`;
+async function behindBacklog(line, more = '') {
+  const preload = `data:text/javascript,${encodeURIComponent(BACKLOG + more)}`;
   const child = spawn(process.execPath, ['--import', preload, ...wordsOf(line)], {
     stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
     env: { ...process.env, PREDA_DIR: directory },
@@ -75,6 +75,26 @@ test.each(['predastore version', 's3d segscan --help'])(
     child.stdout.destroy();
     expect(await text(child.stderr)).toHaveLength(BACKLOG_BYTES);
     expect(await ended).toEqual([141, null]);
+  },
+  60_000,
+);
+
+test.concurrent.each([
+  ['predastore version', 'setImmediate(() => { throw new Error("a bug"); })'],
+  ['s3d --version', 'Promise.reject(new Error("a bug"))'],
+])(
+  '%s delivers its output after an error that nothing catches',
+  async (line, bug) => {
+    const { child, ended } = await behindBacklog(
+      line,
+      `const { write } = process.stdout;
+      process.stdout.write = (...args) => { process.stdout.write = write; ${bug}; return write(...args); };`,
+    );
+    await sleep(LATE_MS);
+    const [stdout, stderr] = await Promise.all([text(child.stdout), text(child.stderr)]);
+    expect(stdout.slice(BACKLOG_BYTES)).toMatch(/^\w+ \d.*\n$/s);
+    expect(stderr.slice(BACKLOG_BYTES)).toMatch(/internal error: Error: a bug\n +at /);
+    expect(await ended).toEqual([1, null]);
   },
   60_000,
 );
