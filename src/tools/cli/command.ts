@@ -31,6 +31,8 @@ export interface OptionRules {
    * applies with a warning, because a wrapper may give a default first.
    */
   readonly once?: readonly string[];
+  /** The value `none` empties these lists, so it is refused together with another value. */
+  readonly emptiedByNone?: readonly string[];
   /** An empty value is refused, except for these. */
   readonly mayBeEmpty?: readonly string[];
   /** These get a warning. Released versions ignored them without harm, as they did in the next two cases. */

@@ -25,7 +25,7 @@ export function checkOptions(called: string, command: Command, parsed: ParsedOpt
   const own = command.subcommands?.[subcommand];
   const parts = [own, command, command.shared].filter((part) => part !== undefined);
   const rules = parts.map((part) => part.rules ?? {});
-  const listed = (rule: 'once' | 'mayBeEmpty' | 'ignores'): string[] =>
+  const listed = (rule: 'once' | 'emptiedByNone' | 'mayBeEmpty' | 'ignores'): string[] =>
     rules.flatMap((one) => one[rule] ?? []);
   const declared = parts.flatMap((part) => namesOf(part.options));
   const ignored = Object.keys(flags).filter((name) => listed('ignores').includes(name));
@@ -42,6 +42,9 @@ export function checkOptions(called: string, command: Command, parsed: ParsedOpt
     ...repeated
       .filter((name) => listed('once').includes(name))
       .map((name) => `--${name} takes one value, but was given several. Run the command once for each.`),
+    ...listed('emptiedByNone')
+      .filter((name) => mixesNone(flags[name]))
+      .map((name) => `--${name} none empties the list, so it cannot be combined with another --${name}.`),
     ...rules.flatMap((one) => contradictions(one, given)),
   ];
   if (problem !== undefined) throw misuse(`${problem} See ${called} --help.`);
@@ -55,6 +58,10 @@ export function checkOptions(called: string, command: Command, parsed: ParsedOpt
 /** It omits the values, because a URL may contain a password. */
 export function lastValueWarning(name: string): string {
   return `--${name} was given several values, and only the last one applies`;
+}
+
+function mixesNone(values: Flags[string]): boolean {
+  return Array.isArray(values) && values.includes('none') && values.some((value) => value !== 'none');
 }
 
 function misplaced(called: string, { subcommands = {} }: Command, name: string): string {

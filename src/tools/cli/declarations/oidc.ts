@@ -36,6 +36,7 @@ export const OIDC = {
     remove: { args: 'ISSUER', summary: 'remove a provider, and end all its sessions', options: ACCOUNT },
   },
   options: JSON_OPTION,
+  rules: { emptiedByNone: ['audience'] },
   details: `ISSUER is the iss claim of the provider's tokens, such as https://token.actions.githubusercontent.com.
 Console sign-in needs --display-name, --client-id and --group-role. A role admits a provider only if its
 trust policy names the provider's ARN.`,

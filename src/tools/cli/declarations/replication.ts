@@ -82,6 +82,7 @@ export const REPLICATION_SITE = {
     remove: { args: 'NAME', summary: 'remove a site; the replicas there are kept' },
   },
   options: JSON_OPTION,
+  rules: { emptiedByNone: ['account'] },
   details: `Every account of a site can write whatever its key can. Add one site for each tenant, with a key of its own.
 For a [[site]] of the configuration file, set changes only accounts and buckets that the file does not name.`,
 } as const;

@@ -38,6 +38,7 @@ export const WEBHOOK = {
     remove: { args: 'NAME', summary: 'remove a webhook and its waiting events' },
   },
   options: JSON_OPTION,
+  rules: { emptiedByNone: ['account'] },
   details: `A bucket selects a webhook with the queue or topic ARN arn:predastore:webhook:::NAME in its notification
 configuration. An account that is taken off the list loses its waiting events.`,
 } as const;

@@ -56,6 +56,20 @@ test.each(PATHS)('predastore %s drops no option and no value in silence', async 
   expect(dropped).toEqual([]);
 });
 
+test.each(PATHS)('predastore %s refuses "none" beside another value of a list', async (path) => {
+  const { command, args } = declarationOf(path);
+  const own = command.subcommands?.[path.split(' ').at(-1)];
+  const line = [...path.split(' '), ...args.filter((name) => !name.startsWith('[')).map(() => 'a.b')];
+  const accepted = [];
+  for (const [syntax, help] of Object.entries({ ...command.options, ...own?.options })) {
+    if (!syntax.endsWith('...') || !help.includes('"none"')) continue;
+    const flag = `--${syntaxOf(syntax).name}`;
+    const outcome = await outcomeOf([...line, flag, ONE, flag, 'none']);
+    if (!outcome.startsWith(`refused: ${flag} none`)) accepted.push(flag);
+  }
+  expect(accepted).toEqual([]);
+});
+
 test.each(PATHS)('the rules of %s name only its options and arguments', (path) => {
   const { command, args, rules } = declarationOf(path);
   const known = [...namesOf(optionsOf(command)), ...args.map((text) => /[A-Z_]+/.exec(text)[0])];
