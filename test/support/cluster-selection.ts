@@ -59,7 +59,7 @@ const REQUIRED = Object.fromEntries(
     'role add,role set': 'one --read-only --trust-account 123456789012',
     'session revoke-subject': 'one --provider https://issuer.example.test',
     'oidc add,oidc set': 'https://issuer.example.test --account 123456789012 --audience one',
-    'oidc test,oidc remove': 'https://issuer.example.test --account 123456789012',
+    'oidc show,oidc test,oidc remove': 'https://issuer.example.test --account 123456789012',
     'lost discard,recover complete,recover abort,recovery complete,recovery abort': '--all',
   }).flatMap(([paths, words]) => paths.split(',').map((path) => [path, words])),
 );

@@ -16,6 +16,7 @@ const VALUES = new Set(
 export const VALID: Readonly<Record<string, string>> = {
   'user list': '',
   'user add': 'app --bucket photos --update',
+  'user show': 'app',
   'user remove': 'app',
   'bucket remove': 'photos',
   'bucket quota': '--size 1G',
@@ -71,6 +72,7 @@ export const VALID: Readonly<Record<string, string>> = {
   'oidc list': '',
   'oidc add': 'https://NEW.invalid --account acme --audience sts',
   'oidc set': 'https://issuer.invalid --account acme --audience sts',
+  'oidc show': 'https://issuer.invalid --account acme',
   'oidc test': 'https://issuer.invalid --account acme',
   'oidc remove': 'https://issuer.invalid --account acme',
   'kms list': '',
@@ -88,9 +90,11 @@ export const VALID: Readonly<Record<string, string>> = {
   'replication site add':
     'NEW --endpoint ENDPOINT --access-key-id remote --secret-file SECRET --account acme',
   'replication site set': 'far --rate-mib 1',
+  'replication site show': 'far',
   'replication site remove': 'far',
   'webhook add': 'NEW --url https://hooks.invalid --account acme',
   'webhook set': 'hook --rotate-secret',
+  'webhook show': 'hook',
   'webhook test': 'hook',
   'webhook discard': 'hook',
   'webhook remove': 'hook',

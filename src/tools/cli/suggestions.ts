@@ -39,6 +39,7 @@ const OTHER_VERBS = byWord({
   list: 'ls',
   show: 'info describe get',
   set: 'edit update',
+  limit: 'set',
   up: 'start',
   down: 'stop',
 });

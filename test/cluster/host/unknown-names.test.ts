@@ -86,6 +86,22 @@ test.each(SLOTS)(
   30_000,
 );
 
+test.each([
+  ['user', 'app', 'users'],
+  ['webhook', 'hook', 'webhooks'],
+  ['replication site', 'far', 'sites'],
+  ['oidc', 'https://issuer.invalid --account acme', 'providers'],
+])('%s show %s prints its entry of the list', async (noun, name, member) => {
+  const shown = await must(`${noun} show ${name} --json`);
+  expect(shown).toContain(`"${name.split(' ')[0]}"`);
+  expect(JSON.parse(await must(`${noun} list --json`))[member]).toContainEqual(JSON.parse(shown));
+});
+
+test('a site shows each of its settings', async () => {
+  await must('replication site set far --region eu-west-1 --quic-port 0 --rate-mib 5');
+  expect(await must('replication site show far')).toMatch(/eu-west-1\n +QUIC +off\n.*5 MiB/);
+});
+
 // These also show that the lines above did not exit with 3 because an earlier one had removed something.
 test.each([
   'stat photos/plan',
@@ -109,6 +125,8 @@ test.each([
 
 test.each([
   ['ls photos/typo/ --quiet', /warning: no key begins with photos\/typo\//],
+  ['ls photos/typo/ --json', /^\{"Code":"NothingFound"/],
+  ['oidc set https://issuer.invalid --account acme', /warning: nothing changes/],
   ['tasks start backups --json', /warning: node 1 has started nothing.*metadata_copies\.enabled/],
 ])('%s says that it does nothing', async (line, warning) => {
   expect(await run(line)).toMatchObject({ code: 0, stderr: expect.stringMatching(warning) });

@@ -2,11 +2,13 @@
 
 import { ACCOUNT_ID_PATTERN } from '../../../base/core/ids.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import { providerName } from '../../../contracts/roles.ts';
 import { PROVIDER_CA_BYTES_MAX, STATIC_KEYS_BYTES_MAX } from '../../../contracts/web-identity.ts';
 import { readTextFile } from '../../../base/platform/text-file.ts';
 import type { OIDC } from '../declarations/oidc.ts';
 import type { Input } from '../input.ts';
-import { misuse } from '../command.ts';
+import { misuse, notFound } from '../command.ts';
+import { printMessage } from '../terminal.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { changeSetting, fileValue, listValue, NONE, type Values } from './change-setting.ts';
 import { printOutcome, type NodeCalls, type Outcome } from './node-calls.ts';
@@ -47,7 +49,9 @@ const ACTIONS: Readonly<Record<Input<typeof OIDC>['subcommand'], Action>> = {
   add: async (calls, { unset: _defaults, ...request }) =>
     changed(await calls.askAny('AdminAddOidcProvider', request)),
   set: async (calls, request, input) => {
-    const { account } = request;
+    const { account, issuer: _issuer, unset = [], ...settings } = request;
+    if (unset.length + Object.keys(settings).length === 0)
+      printMessage('predastore: warning: nothing changes, because no setting is named. See --help.');
     const reply = await changeSetting(input, {
       read: () => calls.askAny('AdminListOidcProviders', { account }),
       write: () => calls.askAny('AdminSetOidcProvider', request),
@@ -64,6 +68,13 @@ const ACTIONS: Readonly<Record<Input<typeof OIDC>['subcommand'], Action>> = {
       },
     });
     return changed(reply);
+  },
+  show: async (calls, { account, issuer }) => {
+    const { providers } = await calls.askAny('AdminListOidcProviders', { account });
+    const json = providers.find((one) => providerName(one.issuer) === providerName(issuer));
+    if (json === undefined)
+      throw notFound(`there is no provider ${issuer} in account ${account}. See predastore oidc list.`);
+    return { json, lines: linesOf(json, await accountLabels(calls)) };
   },
   test: async (calls, { account, issuer }) => {
     const json = await calls.askAny('AdminTestOidcProvider', { account, issuer });

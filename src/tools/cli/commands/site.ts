@@ -1,4 +1,4 @@
-// predastore replication site add|set|list|remove: the other stores that buckets replicate to.
+// predastore replication site add|set|show|list|remove: the other stores that buckets replicate to.
 
 import { text as streamText } from 'node:stream/consumers';
 import { PORT } from '../../../contracts/config/address.ts';
@@ -7,7 +7,7 @@ import { SITE_CA_BYTES_MAX } from '../../../contracts/sites.ts';
 import { readPrivateText, readTextFile } from '../../../base/platform/text-file.ts';
 import type { REPLICATION_SITE } from '../declarations/replication.ts';
 import type { Input } from '../input.ts';
-import { misuse } from '../command.ts';
+import { misuse, notFound } from '../command.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { changeSetting, fileValue, listValue, NONE, type Values } from './change-setting.ts';
 import { printOutcome, type NodeCalls, type Outcome } from './node-calls.ts';
@@ -53,7 +53,7 @@ const ACTIONS: Readonly<Record<Input<typeof REPLICATION_SITE>['subcommand'], Act
   set: async (calls, name, settings, input) => {
     if (Object.keys(settings).length === 0) throw misuse('name a setting to change; see --help');
     const json = await changeSetting(input, {
-      read: async () => (await calls.askAny('AdminListSites', {})).sites.find((one) => one.name === name),
+      read: () => findSite(calls, name),
       write: () => calls.askAny('AdminSetSite', { name, ...settings }),
       compare: (before, after) => ({
         subject: `the site ${name}`,
@@ -65,11 +65,20 @@ const ACTIONS: Readonly<Record<Input<typeof REPLICATION_SITE>['subcommand'], Act
     });
     return { json, lines: describe(json) };
   },
+  show: async (calls, name) => {
+    const json = await findSite(calls, name);
+    if (json === undefined) throw notFound(`there is no site ${name}. See predastore replication site list.`);
+    return { json, lines: describe(json, await accountLabels(calls)) };
+  },
   remove: async (calls, name) => {
     await calls.askAny('AdminRemoveSite', { name });
     return { json: { removed: name }, lines: [`Removed site ${name}. The replicas there are kept.`] };
   },
 };
+
+async function findSite(calls: NodeCalls, name: string): Promise<Entry | undefined> {
+  return (await calls.askAny('AdminListSites', {})).sites.find((one) => one.name === name);
+}
 
 function valuesOf(entry: Entry, given: Flags = {}): Values {
   return {
@@ -142,12 +151,16 @@ const ACCOUNT_NOTES: Readonly<Record<Entry['accounts_from'], string>> = {
 
 function describe(entry: Entry, label: AccountLabel = String): readonly string[] {
   const { name, endpoint, source, accounts, buckets, rate_mib: rate, full_speed: hours, warning } = entry;
+  const { quic_port: port } = entry;
   const listed = (names: readonly string[]): string => (names.length === 0 ? NONE : names.join(', '));
   return [
     `${name}  ${endpoint}${source === 'file' ? '  (configuration file)' : ''}`,
     `  key       ${entry.access_key_id}`,
     `  accounts  ${listed(accounts.map((account) => label(account)))}${ACCOUNT_NOTES[entry.accounts_from]}`,
     `  buckets   ${listed(buckets)}`,
+    `  region    ${entry.region}`,
+    ...(entry.has_ca === true ? ['  CA        its own'] : []),
+    ...(port === undefined ? [] : [`  QUIC      ${port === 0 ? 'off' : `port ${port}`}`]),
     ...(rate === undefined
       ? []
       : [`  rate      ${rate} MiB/s${hours === undefined ? '' : `, unlimited ${hours}`}`]),

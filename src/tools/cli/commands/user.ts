@@ -1,4 +1,4 @@
-// `predastore user` adds, lists and removes the IAM users of applications.
+// `predastore user` adds, shows and removes the IAM users of applications.
 
 import { ACCOUNT_ID_PATTERN } from '../../../base/core/ids.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
@@ -21,6 +21,7 @@ import { keptKeyLines, warnOfSilentNodes } from './revocation-notes.ts';
 type User = ReplyOf<'AdminRemoveUser'>;
 type Flags = Input<typeof USER>['flags'];
 type Filter = Omit<RequestOf<'AdminUsers'>, 'after'>;
+type Named = Filter & { readonly name: string };
 
 const NAME_CHARACTERS_MAX = 64;
 
@@ -35,10 +36,11 @@ export function user(input: Input<typeof USER>): Promise<number> {
   if (name.length > NAME_CHARACTERS_MAX || !new RegExp(`^${IAM_NAME}$`).test(name))
     throw misuse(`the name of a user has up to ${NAME_CHARACTERS_MAX} letters, digits and _+=,.@-`);
   if (subcommand === 'add') return add(input, { ...filter, name });
-  return withCalls(input, (calls) => remove(calls, flags, { ...filter, name }));
+  const act = subcommand === 'show' ? show : remove;
+  return withCalls(input, (calls) => act(calls, flags, { ...filter, name }));
 }
 
-function add(input: Input<typeof USER>, named: Filter & { readonly name: string }): Promise<number> {
+function add(input: Input<typeof USER>, named: Named): Promise<number> {
   const { flags } = input;
   const { bucket: buckets = [], update = false, 'new-key': newKey = false } = flags;
   if (buckets.length === 0 || buckets.length > USER_BUCKETS_MAX)
@@ -138,35 +140,42 @@ function additionNotes(added: ReplyOf<'AdminAddUser'>, label: AccountLabel): rea
 
 async function list(calls: NodeCalls, flags: Flags, filter: Filter): Promise<number> {
   const users = await listUsers(calls, filter);
+  const none = 'No users. To add one: predastore user add NAME --bucket BUCKET';
+  report(flags, { users }, users.length === 0 ? [none] : tableOf(users, await accountLabels(calls)));
+  return EXIT.ok;
+}
+
+async function show(calls: NodeCalls, flags: Flags, named: Named): Promise<number> {
   const label = await accountLabels(calls);
+  const found = await onlyUser(calls, named, label);
+  report(flags, found, tableOf([found], label));
+  return EXIT.ok;
+}
+
+function tableOf(users: readonly User[], label: AccountLabel): readonly string[] {
   const rows = users.map((one) => [
     one.name,
     label(one.account),
     one.expires === undefined ? accessText(one) : `${accessText(one)}, expires ${one.expires}`,
     one.access_key_ids.join(' ') || 'none',
   ]);
-  const none = 'No users. To add one: predastore user add NAME --bucket BUCKET';
-  report(
-    flags,
-    { users },
-    users.length === 0 ? [none] : tableLines([['USER', 'ACCOUNT', 'ACCESS', 'KEYS'], ...rows]),
-  );
-  return EXIT.ok;
+  return tableLines([['USER', 'ACCOUNT', 'ACCESS', 'KEYS'], ...rows]);
 }
 
-async function remove(
-  calls: NodeCalls,
-  flags: Flags,
-  named: Filter & { readonly name: string },
-): Promise<number> {
+async function onlyUser(calls: NodeCalls, named: Named, label: AccountLabel): Promise<User> {
   const { name } = named;
   const found = await listUsers(calls, named);
-  const label = await accountLabels(calls);
   const accounts = found.map(({ account }) => label(account));
   if (found.length > 1)
     throw misuse(`the accounts ${accounts.join(', ')} each have a user ${name}. Add --account.`);
   if (found[0] === undefined) throw notFound(`there is no user ${name}. See predastore user list.`);
-  const removed = await calls.askAny('AdminRemoveUser', { account: found[0].account, name });
+  return found[0];
+}
+
+async function remove(calls: NodeCalls, flags: Flags, named: Named): Promise<number> {
+  const label = await accountLabels(calls);
+  const { account } = await onlyUser(calls, named, label);
+  const removed = await calls.askAny('AdminRemoveUser', { account, name: named.name });
   const { service_accounts: services, withdrawn_grants: buckets } = removed;
   report(flags, removed, [
     `Removed the user ${removed.name} of account ${label(removed.account)} and revoked ${counted(removed.access_key_ids.length, 'key')}. Its buckets and objects stay.`,

@@ -6,7 +6,7 @@ import { counted } from '../../../cluster/health/phrases.ts';
 import { readTextFile } from '../../../base/platform/text-file.ts';
 import type { WEBHOOK } from '../declarations/webhook.ts';
 import type { Input } from '../input.ts';
-import { misuse } from '../command.ts';
+import { misuse, notFound } from '../command.ts';
 import { accountLabels } from './account-names.ts';
 import { changeSetting, fileValue, listValue, NONE, type Comparison, type Values } from './change-setting.ts';
 import { printOutcome, type NodeCalls, type Outcome } from './node-calls.ts';
@@ -48,12 +48,16 @@ const ACTIONS: Readonly<Record<Input<typeof WEBHOOK>['subcommand'], Action>> = {
   },
   set: async (calls, name, settings, input) => {
     const reply = await changeSetting(input, {
-      read: async () =>
-        (await calls.askAny('AdminListWebhooks', {})).webhooks.find((one) => one.name === name),
+      read: () => findWebhook(calls, name),
       write: () => calls.askAny('AdminSetWebhook', { name, ...settings }),
       compare: (before, after) => comparisonOf(before, after, input.flags),
     });
     return changed(reply);
+  },
+  show: async (calls, name) => {
+    const json = await findWebhook(calls, name);
+    if (json === undefined) throw notFound(`there is no webhook ${name}. See predastore webhook list.`);
+    return { json, lines: reportLines(json, await accountLabels(calls)) };
   },
   test: async (calls, name) => {
     const json = await calls.askAny('AdminTestWebhook', { name });
@@ -76,6 +80,13 @@ const ACTIONS: Readonly<Record<Input<typeof WEBHOOK>['subcommand'], Action>> = {
     return { json: { removed: name, discarded }, lines: [line] };
   },
 };
+
+async function findWebhook(
+  calls: NodeCalls,
+  name: string,
+): Promise<ReplyOf<'AdminListWebhooks'>['webhooks'][number] | undefined> {
+  return (await calls.askAny('AdminListWebhooks', {})).webhooks.find((one) => one.name === name);
+}
 
 function comparisonOf(before: Webhook, after: Webhook, flags: Flags): Comparison {
   const hasNewSecret = flags['rotate-secret'] === true || flags['secret-file'] !== undefined;

@@ -41,6 +41,7 @@ define the remote "predastore:"; env: plain NAME=value lines`,
       },
       rules: { excludes: { 'read-only': ['read-write'], json: ['format'] } },
     },
+    show: { args: 'NAME', summary: 'show a user with its buckets and keys' },
     remove: { args: 'NAME', summary: 'remove a user and revoke its keys; its buckets stay' },
   },
   options: {

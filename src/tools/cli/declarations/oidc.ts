@@ -28,6 +28,7 @@ export const OIDC = {
       options: SETTINGS,
     },
     set: { args: 'ISSUER', summary: 'change the named settings', options: SETTINGS },
+    show: { args: 'ISSUER', summary: 'show a provider', options: ACCOUNT },
     test: {
       args: 'ISSUER',
       summary: 'contact the provider from one node; exits with 1 if a check fails',

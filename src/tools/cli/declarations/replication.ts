@@ -79,6 +79,7 @@ export const REPLICATION_SITE = {
     list: { summary: 'list the sites' },
     add: { args: 'NAME', summary: 'add a site; needs the first four options', options: SITE_SETTINGS },
     set: { args: 'NAME', summary: 'change the named settings; "none" clears one', options: SITE_SETTINGS },
+    show: { args: 'NAME', summary: 'show a site' },
     remove: { args: 'NAME', summary: 'remove a site; the replicas there are kept' },
   },
   options: JSON_OPTION,

@@ -29,6 +29,7 @@ export const WEBHOOK = {
         '--drop-old-secrets': 'sign only with the newest secret',
       },
     },
+    show: { args: 'NAME', summary: 'show a webhook with its backlog and failures' },
     test: { args: 'NAME', summary: 'post a signed test event; exits with 1 if it fails' },
     discard: {
       args: 'NAME',

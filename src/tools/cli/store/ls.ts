@@ -19,7 +19,7 @@ export function ls(input: Input<typeof LS>): Promise<number> {
   const list = input.flags.versions === true ? listVersions : listObjects;
   return withStore(input, async (session) => {
     if ((await list(session, location)) > 0 || location.key === '') return;
-    input.output(false, false).log(`predastore: warning: no key begins with ${show(location)}`);
+    session.warn('NothingFound', `no key begins with ${show(location)}`);
   });
 }
 

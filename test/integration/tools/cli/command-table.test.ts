@@ -127,6 +127,7 @@ test.each([
   ['heal', 'tasks start repair'],
   ['key revok AKIA', 'key remove'],
   ['user rm app', 'user remove'],
+  ['key set AKIA', 'key limit'],
   ['disk remvoe 2', 'disk remove'],
   ['class defualt photos', 'bucket class'],
   ['dev start', 'dev up'],

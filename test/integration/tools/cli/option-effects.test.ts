@@ -41,6 +41,7 @@ const LINES: Record<string, readonly string[]> = {
   'node set': ['--weight 3'],
   'oidc add': [OWNER],
   'oidc set': [OWNER],
+  'oidc show': [OWNER],
   'oidc test': [OWNER],
   'oidc remove': [OWNER],
   'recover complete': ['--all --yes', '--upload x --yes'],
@@ -98,6 +99,8 @@ const VALUES: Record<string, string> = {
     'tasks status': 'orphans',
   },
   ...{ 'class set': 'STANDARD_IA', 'class apply': 'STANDARD_IA', 'class remove': 'STANDARD_IA' },
+  ...{ 'webhook show': 'thumbnails', 'replication site show': 'centre' },
+  'oidc show': 'https://id.example.com/realms/main',
 };
 
 /** Their effect shows only in a state that the examples do not have. The handler must still read them. */

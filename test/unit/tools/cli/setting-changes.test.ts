@@ -35,6 +35,17 @@ test.each(TESTED.filter((path) => path.startsWith('bucket ')))(
   },
 );
 
+/** Nodes and disks depend on each other, and the settings of `snapshot` are those of its schedules. */
+const SHOWN_AS_LIST = ['node', 'disk', 'snapshot'];
+
+test('a command that adds named entries and changes their settings also has show', () => {
+  const nouns = TESTED.map((path) => path.replace(/ \S+$/, '')).filter(
+    (noun) => COMMANDS[noun]?.subcommands?.add !== undefined && !SHOWN_AS_LIST.includes(noun),
+  );
+  expect(nouns).toContain('webhook');
+  expect(nouns.filter((noun) => COMMANDS[noun].subcommands.show === undefined)).toEqual([]);
+});
+
 test.each([
   'bucket quota photos 3node',
   'bucket quota --bucket photos 3node',
