@@ -10,6 +10,8 @@ export const WEBHOOK_CA_BYTES_MAX = 32 * 1024;
 export const WEBHOOK_SECRETS_MAX = 3;
 /** Undelivered events of one webhook. Above it, the account with the most events loses its oldest. */
 export const WEBHOOK_BACKLOG_EVENTS_MAX = 100_000;
+/** How many targets without a usable webhook a list names. */
+export const UNUSABLE_TARGETS_MAX = 100;
 
 const ARN_NAMESPACE = 'arn:predastore:webhook:';
 const ARN_PREFIX = `${ARN_NAMESPACE}::`;

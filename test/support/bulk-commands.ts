@@ -101,5 +101,5 @@ export const NOT_BULK: Readonly<Record<string, string>> = {
   user: 'list add show',
   version: '',
   watch: '',
-  webhook: 'list add set show test',
+  webhook: 'list add set show test acknowledge',
 };

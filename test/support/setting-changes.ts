@@ -285,7 +285,7 @@ export const EXEMPT: Readonly<Record<string, string>> = {
   'It removes or revokes the thing that the line names, and not a setting of it.': `user remove, dev clean,
     bucket remove, snapshot remove, token remove, account remove, key remove, role remove, role revoke-sessions,
     session revoke, session revoke-subject, oidc remove, kms remove, replication site remove, webhook remove,
-    webhook discard, lost discard, reset`,
+    webhook discard, webhook acknowledge, lost discard, reset`,
   'It changes objects.': 'put, cp, rm, snapshot restore',
   'It copies the settings of another store, and reports each bucket.': 'import',
   'It takes no value, and its help names its opposite.': `dev down, rs pause, rs resume, kms disable, kms enable,

@@ -164,12 +164,21 @@ export async function publishedSequence(values: KvBucket): Promise<number> {
 /**
  * Fits the position to a restored metadata stream that begins after `upTo`. A later position would skip new
  * commits. An inactive one would wait for bucket records that are no longer in the stream.
+ *
+ * The publisher reports what lies between the position and `upTo` as lost. So a lost position stays zero, and
+ * a stream that `isCarriedOver`, whose events were published first, continues at `upTo`.
  */
-export async function resumePublisherAt(values: KvBucket, self: NodeId, upTo: number): Promise<void> {
+export async function resumePublisherAt(
+  values: KvBucket,
+  self: NodeId,
+  upTo: number,
+  isCarriedOver = false,
+): Promise<void> {
   for (;;) {
     const last = await values.read(PUBLISHER);
     const { active, sequence } = recordIn(last?.payload);
-    const position = { active: true, sequence: active ? Math.min(sequence, upTo) : upTo };
+    const isComplete = isCarriedOver || (last !== undefined && !active);
+    const position = { active: true, sequence: isComplete ? upTo : Math.min(sequence, upTo) };
     const value = encode(`${self}.restore`, position);
     const outcome = await values.write({ key: PUBLISHER, value, expectedSequence: last?.sequence ?? 0 });
     if (outcome.kind === 'written') return;

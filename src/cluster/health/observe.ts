@@ -86,7 +86,10 @@ export async function withWork(observed: Observations, ask: AskNode, clock: Cloc
     if (replication === undefined) return { ...node, work: 'silent' };
     return { ...node, work, status: { ...status, replication } };
   };
-  const lister = observed.nodes.find(({ status }) => status?.ready === true && status.webhooks !== undefined);
+  const lister = observed.nodes.find(
+    ({ status }) =>
+      status?.ready === true && (status.webhooks !== undefined || status.has_event_targets === true),
+  );
   const [listed, ...nodes] = await Promise.all([
     lister && inTime(lister.id, 'AdminListWebhooks'),
     ...observed.nodes.map(withOwnWork),
@@ -94,7 +97,7 @@ export async function withWork(observed: Observations, ask: AskNode, clock: Cloc
   return {
     ...observed,
     nodes,
-    webhooks: lister && (listed?.webhooks ?? `node ${lister.id} did not list them`),
+    events: lister && (listed ?? `node ${lister.id} did not list them`),
   };
 }
 

@@ -1,13 +1,10 @@
-// Detects background work that has stopped or fallen behind: repair, scrubs, backups, re-encoding,
-// replication and webhooks.
+// Detects background work that has stopped or fallen behind: repair, scrubs, backups, re-encoding and
+// replication.
 
 import { DAY_MS } from '../../base/platform/clock.ts';
-import type { ReplyOf } from '../../contracts/operations.ts';
 import { declareFindings, detected, general, type Detection } from './findings.ts';
 import { counted } from './phrases.ts';
 import type { NodeObservation } from './shard-state.ts';
-
-export type Webhooks = ReplyOf<'AdminListWebhooks'>['webhooks'];
 
 const BACKLOG_AGE_MAX_MS = DAY_MS / 4;
 const SCRUB_AGE_MAX_MS = 60 * DAY_MS;
@@ -69,22 +66,6 @@ const finding = declareFindings({
     meaning: 'Lifecycle rules keep expired versions that another site may lack, so these still take space.',
     remedy:
       'Let replication catch up, or remove its rule or site to give those versions up. They go within an hour, or with "predastore tasks start lifecycle".',
-  },
-  'webhook-held': {
-    severity: 'warning',
-    meaning:
-      'A recovery may have brought back a removed webhook, so its events wait. A full backlog drops the oldest.',
-    remedy: 'Remove the webhook, or confirm its address with "predastore webhook set NAME --url URL".',
-  },
-  'webhook-behind': {
-    severity: 'warning',
-    meaning: 'A webhook has an event that is six hours old, or fails and drops events.',
-    remedy: 'Repair the receiver, or remove the webhook.',
-  },
-  'webhook-failing': {
-    severity: 'advice',
-    meaning: 'The last delivery to a webhook has failed, or it has dropped events in the last six hours.',
-    remedy: 'Check the receiver.',
   },
   'shards-damaged': {
     severity: 'advice',
@@ -165,24 +146,5 @@ export function replicationFindingsOf({ status }: NodeObservation, nowMs: number
     isOlder(oldest, BACKLOG_AGE_MAX_MS, nowMs) &&
       finding('replication-behind', [], `A version from ${oldest} is not replicated yet.`),
     UNINTENDED_EXCLUSIONS.some((cause) => (excluded[cause] ?? 0) > 0) && finding('replication-excluded', []),
-  );
-}
-
-/** A string says why the webhooks could not be listed. */
-export function webhookFindingsOf(webhooks: Webhooks | string, nowMs: number): readonly Detection[] {
-  if (typeof webhooks === 'string')
-    return [general('not-reported', [], `The state of the webhooks is unknown: ${webhooks}`)];
-  return webhooks.flatMap(
-    ({ name, backlog, dropped, failure, held, oldest_event: oldest = '', last_drop: drop }) => {
-      const drops = drop !== undefined && !isOlder(drop, BACKLOG_AGE_MAX_MS, nowMs);
-      const counts = `with ${counted(backlog, 'event')} waiting and ${dropped} dropped`;
-      if (held === true)
-        return finding('webhook-held', [], `Webhook ${name} is held since the recovery, ${counts}.`);
-      const cause = failure === undefined ? 'has fallen behind' : `fails (${failure})`;
-      const text = `Webhook ${name} ${cause}, ${counts}.`;
-      if ((drops && failure !== undefined) || isOlder(oldest, BACKLOG_AGE_MAX_MS, nowMs))
-        return finding('webhook-behind', [], text);
-      return failure === undefined && !drops ? [] : finding('webhook-failing', [], text);
-    },
   );
 }

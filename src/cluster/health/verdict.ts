@@ -12,6 +12,7 @@ import type { ReplyOf } from '../../contracts/operations.ts';
 import { capacityOf, takersOf, withObjectBytesOf } from './capacity.ts';
 import { classFaultsOf, classHealthsOf, paritiesOf, weakestClassLimits } from './class-health.ts';
 import { diskFailureLimits, diskFaultsOf, mirrorLimits, unfinishedMirrorsOf } from './disk-protection.ts';
+import { eventFindingsOf, type EventReport } from './event-findings.ts';
 import { declareFindings, detected, findingsOf, general, reasonsOf, type Detection } from './findings.ts';
 import { fullStorageFaultsOf, lowSpaceOf, refusedShardsOf, unusableSpaceOf } from './full-storage.ts';
 import { nodeFindingsOf } from './node-findings.ts';
@@ -21,7 +22,6 @@ import { shardOutageOf } from './shard-outage.ts';
 import { serviceFaultsOf, shardStateOf, unconfirmedMovesOf, type NodeObservation } from './shard-state.ts';
 import { laggingReplica, slownessOf, tooSlow } from './slow-nodes.ts';
 import { reencodingFindingsOf, replicationFindingsOf, taskFindingsOf } from './task-findings.ts';
-import { webhookFindingsOf, type Webhooks } from './task-findings.ts';
 
 export type Health = ReplyOf<'AdminHealth'>;
 export type Membership = ReplyOf<'AdminMembership'>;
@@ -34,7 +34,7 @@ export interface Observations {
   readonly nodes: readonly NodeObservation[];
   /** The nodes without storage. */
   readonly gateways?: readonly NodeObservation[];
-  readonly webhooks?: Webhooks | string | undefined;
+  readonly events?: EventReport | string | undefined;
 }
 
 /** The part of the reply that concerns the shards and the quorum. */
@@ -114,7 +114,7 @@ const finding = declareFindings({
 });
 
 export function healthOf(observed: Observations, nowMs: number): Health {
-  const { nodes, membership, gateways = [], webhooks = [] } = observed;
+  const { nodes, membership, gateways = [], events } = observed;
   const holders = nodes.filter(({ id }) => mayHoldShards(id, membership));
   const { obstacles, limits, ...health } = withClasses(observed, holders);
   const { storage_classes: classes = [] } = health;
@@ -144,7 +144,7 @@ export function healthOf(observed: Observations, nowMs: number): Health {
     ...nodes.filter(without('storage-full')).flatMap(lowSpaceOf),
     ...nodes.flatMap((node) => [...taskFindingsOf(node, nowMs), ...replicationFindingsOf(node, nowMs)]),
     ...reencodingFindingsOf(nodes, health.caught_up),
-    ...webhookFindingsOf(webhooks, nowMs),
+    ...eventFindingsOf(events, nowMs),
     ...unusableSpaceOf(health),
   ];
   // A critical finding that costs no shard needs an operator too, but does not delay a restart.

@@ -182,6 +182,7 @@ export const adminStatus = operation('AdminStatus', {
       'Why it serves no or only some operations on the shared NATS system; absent if it serves all.',
     ).optional(),
     webhooks: counter('Webhooks in its metadata view; absent if there are none.').optional(),
+    has_event_targets: flag('True if a bucket in its metadata view sends events.').optional(),
     removes_accounts: flag('True if it takes part in the removal of Spinifex accounts.').optional(),
     node_status_problem: text(
       1024,

@@ -2,9 +2,10 @@
 
 import { singleAction } from '../admin-actions.ts';
 import { operation } from '../declaration.ts';
+import { LOSS_CAUSES } from '../lost-events.ts';
 import { ofBucket } from '../members.ts';
 import { flag, integer, list, object, oneOf, text } from '../shape.ts';
-import { WEBHOOK_ACCOUNTS_MAX, WEBHOOK_CA_BYTES_MAX } from '../webhooks.ts';
+import { UNUSABLE_TARGETS_MAX, WEBHOOK_ACCOUNTS_MAX, WEBHOOK_CA_BYTES_MAX } from '../webhooks.ts';
 import { BUCKET_ERRORS } from './shared.ts';
 
 const COUNT = Number.MAX_SAFE_INTEGER;
@@ -47,6 +48,19 @@ const counts = {
   dropped: integer(COUNT, 'Events that were given up.'),
 };
 const time = (about: string) => text(32, about).optional();
+const losses = (about: string) =>
+  list(
+    100,
+    object({
+      cause: text(32, `One of ${LOSS_CAUSES.map((cause) => `\`${cause}\``).join(', ')}; more may be added.`),
+      count: integer(
+        COUNT,
+        'Events; changes for `truncated` and `unreadable`, and recoveries for `recovery`. A failover can count some twice.',
+      ),
+      last: text(32, 'When it was last increased.'),
+    }),
+    about,
+  );
 
 export const adminAddWebhook = operation('AdminAddWebhook', {
   kind: 'change',
@@ -76,7 +90,7 @@ export const adminSetWebhook = operation('AdminSetWebhook', {
 
 export const adminListWebhooks = operation('AdminListWebhooks', {
   kind: 'read',
-  about: 'Lists the webhooks with their backlogs and failures.',
+  about: 'Lists the webhooks with their backlogs and failures, and the bucket events that were lost.',
   subject: 's3.admin.listwebhooks',
   errors: ['ServiceUnavailable'],
   request: {},
@@ -103,6 +117,23 @@ export const adminListWebhooks = operation('AdminListWebhooks', {
     unchecked_changes: integer(
       COUNT,
       'The newest metadata changes, whose events may not have entered a backlog yet.',
+    ).optional(),
+    unchecked_seconds: integer(
+      COUNT,
+      'How long the oldest of them has waited since the answering node started; absent if none waits or no bucket sends events.',
+    ).optional(),
+    lost_events: losses(
+      'What was lost since the last acknowledgement, also of NATS targets. Absent below cluster version 6.',
+    ).optional(),
+    unusable_targets: list(
+      UNUSABLE_TARGETS_MAX,
+      object({
+        bucket: text(255, 'The bucket.'),
+        account: text(64, 'Its account.'),
+        webhook: text(2048, 'The name that its notification configuration selects.'),
+        cause: text(32, '`no-webhook` or `not-allowed`.'),
+      }),
+      'The first buckets that name a webhook which they cannot use; absent if there are none.',
     ).optional(),
   },
 });
@@ -137,6 +168,15 @@ export const adminDiscardWebhookEvents = operation('AdminDiscardWebhookEvents', 
   errors: CHANGE_ERRORS,
   request: { name, account: account.optional() },
   reply: { discarded: integer(COUNT, 'Events that were waiting.') },
+});
+
+export const adminAcknowledgeLostEvents = operation('AdminAcknowledgeLostEvents', {
+  kind: 'change',
+  about: 'Clears the count of lost bucket events, which ends the finding `events-lost`.',
+  subject: 's3.admin.acknowledgelostevents',
+  errors: ['ServiceUnavailable'],
+  request: {},
+  reply: { lost_events: losses('What it has cleared.') },
 });
 
 export const listBucketWebhooks = operation('ListBucketWebhooks', {

@@ -14,7 +14,7 @@ const NODE_STATUS = fields(
   small_request_age_ms rebuilds_shards clock_problem duplicated view_damaged pressure
   metadata_replicas_following metadata_replica_problem commit_problem repairs_owed caught_up
   metadata_servers metadata_nodes metadata_members metadata_changing view_problem config_conflicts
-  vault_up vault_problem shared_nats_up shared_nats_problem webhooks removes_accounts
+  vault_up vault_problem shared_nats_up shared_nats_problem webhooks has_event_targets removes_accounts
   node_status_problem ring_epoch shards_missing shards_unchecked shards_unplaced lowest_parity
   node_failures_tolerated write_failures_tolerated shards_to_move shards_to_restore disk_failures_tolerated
   shards_to_spread shards_without_room lost_objects unavailable_objects critical_domains

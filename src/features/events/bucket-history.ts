@@ -1,4 +1,4 @@
-// Reads earlier records of buckets from the metadata stream.
+// Reads earlier records of buckets from the metadata stream, and how far back they reach.
 //
 // The view has only the current records, but an event depends on the notification configuration at the time
 // of its commit. The two differ when the publisher resumes behind a change of that configuration.
@@ -7,8 +7,8 @@ import type { LastMessage, StreamClient } from '../../net/bus/jetstream/stream-c
 import type { BucketRecord } from '../../contracts/records.ts';
 import { isPredastoreError, PredastoreError, undefinedOn } from '../../base/core/errors.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
-import { decodeBucket } from '../../metadata/records/record-codec.ts';
-import { ANY_BUCKET, bucketSubject } from '../../metadata/subjects.ts';
+import { decodeBucket, decodeTruncation } from '../../metadata/records/record-codec.ts';
+import { ANY_BUCKET, bucketSubject, TRUNCATION_SUBJECT } from '../../metadata/subjects.ts';
 import { isNotified, NotifiedBuckets } from './event-targets.ts';
 import type { EventPosition } from '../../cluster/election/leader-lease.ts';
 
@@ -49,6 +49,17 @@ export async function notifiedAt(
     }
   }
   return notified;
+}
+
+/**
+ * Up to where commits are gone from a stream that has no message up to `emptyTo`. Beyond the note of the last
+ * truncation, only messages without events were purged.
+ */
+export async function truncatedTo(stream: Pick<StreamClient, 'last'>, emptyTo: number): Promise<number> {
+  const outcome = await stream.last(TRUNCATION_SUBJECT, METADATA_REQUEST_TIMEOUT_MS);
+  if (outcome.kind === 'unanswered')
+    throw new PredastoreError('metadata-unavailable', `cannot read the last truncation: ${outcome.reason}`);
+  return outcome.kind === 'none' ? emptyTo : Math.min(emptyTo, decodeTruncation(outcome.message.payload));
 }
 
 async function* messagesAfter(

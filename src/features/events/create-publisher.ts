@@ -5,6 +5,7 @@ import { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import { RelayChoice } from '../../net/bus/shared/relay-choice.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { LostEvents } from '../webhooks/lost-events.ts';
 import { EventLog } from './event-log.ts';
 import { EventPublisher, type EventPublisherParts, type WebhookSink } from './event-publisher.ts';
 import { LeaderLease, leaseBucket } from '../../cluster/election/leader-lease.ts';
@@ -38,6 +39,7 @@ export function createPublisher(
     lease: new LeaderLease({ values, clock, holder, connection }),
     events: new EventLog(connection, { loginBus, relays: new RelayChoice(connection, clock) }),
     webhooks,
+    lost: new LostEvents({ values, clock, members: metadata.members }),
     clock,
     random,
     logger: logger.child({ part: 'events' }),

@@ -6,7 +6,7 @@
 //
 // Invariants:
 //   1. Delivery is at least once. The checkpoint moves past a commit only after a quorum has stored its
-//      events.
+//      events, or has stored that they are lost (webhooks/lost-events.ts).
 //   2. The events of one key are published in stream order, and each batch finishes before the next starts.
 //   3. The cluster has one publisher (leader-lease.ts). After a failover, the next resumes at the
 //      checkpoint.
@@ -14,9 +14,9 @@
 //      records every few seconds, and only while there are commits behind its checkpoint.
 //   5. A commit has the events that its bucket's configuration asked for at that point of the stream.
 //
-// Events can be lost in two cases. Until every node is upgraded, the stream keeps only the last overwrites of
-// a key (metadata/space/complete-history.ts). Also, truncation waits for the publisher only up to a limit
-// (metadata/space/stream-truncation.ts); the publisher counts the commits that it missed.
+// Truncation waits for the publisher only up to a limit (metadata/space/stream-truncation.ts). One loss is
+// not counted: while a node of a release before 0.3.0 is a member, the stream keeps only the last overwrites
+// of a key (metadata/space/complete-history.ts).
 
 import { createHash } from 'node:crypto';
 import { decodeCaller } from '../../contracts/event-caller.ts';
@@ -35,14 +35,14 @@ import type { BucketTable } from '../../metadata/tables/bucket-table.ts';
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { StreamClient } from '../../net/bus/jetstream/stream-client.ts';
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
-import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
-import { StreamTail, type TailBatch } from '../../net/bus/jetstream/stream-tail.ts';
+import type { StreamAdmin, StreamState } from '../../net/bus/jetstream/stream-admin.ts';
+import { StreamTail, type TailBatch, type TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import { groupBy } from '../../base/core/maps.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { AT_ONCE, supervise, Task, warnOfFailure } from '../../base/platform/task.ts';
-import { notifiedAt, wasNotifiedAfter } from './bucket-history.ts';
+import { notifiedAt, truncatedTo, wasNotifiedAfter } from './bucket-history.ts';
 import {
   accountEventSubject,
   eventDocument,
@@ -54,7 +54,8 @@ import type { EventLog, OutgoingEvent } from './event-log.ts';
 import { deliveriesOf, NotifiedBuckets } from './event-targets.ts';
 import { sequencerOf, type Numbering } from './sequencer.ts';
 import { LEASE_RENEW_MS, type EventPosition, type LeaderLease } from '../../cluster/election/leader-lease.ts';
-import type { WebhookEvent } from '../webhooks/backlog-stream.ts';
+import type { Appended, WebhookEvent } from '../webhooks/backlog-stream.ts';
+import type { LostEvents } from '../webhooks/lost-events.ts';
 
 const AFTER_FAILURE_MS = 1_000;
 /** The maximum number of events being published at once. At most one of them is for each key. */
@@ -62,7 +63,7 @@ const IN_FLIGHT_MAX = 64;
 
 export interface WebhookSink {
   /** Resolves when a quorum has stored the event, and rejects when that is not known. */
-  append(event: WebhookEvent): Promise<void>;
+  append(event: WebhookEvent): Promise<Appended>;
 }
 
 export interface EventPublisherParts extends Runtime {
@@ -79,6 +80,7 @@ export interface EventPublisherParts extends Runtime {
   readonly lease: LeaderLease;
   readonly events: EventLog;
   readonly webhooks: WebhookSink;
+  readonly lost: Pick<LostEvents, 'add'>;
 }
 
 /** The events of one key are published in order. */
@@ -214,8 +216,6 @@ class Following {
   #tail: StreamTail | undefined;
   #position: number;
   #lostLease = false;
-  /** The last commit that was counted as missed. */
-  #missedTo = 0;
 
   constructor(parts: EventPublisherParts, notified: NotifiedBuckets, stretch: Stretch) {
     this.#parts = parts;
@@ -239,11 +239,12 @@ class Following {
       preferLocalConsumer: true,
       start,
       follower: {
-        accept: (state, position) => {
-          this.#reportMissed(position.applied, (state?.firstSequence ?? 0) - 1);
-          return Promise.resolve(this.#lostLease ? undefined : position);
-        },
-        apply: (batch) => this.#apply(batch),
+        accept: (state, position) => this.#resumeAt(state, position),
+        apply: (batch) =>
+          this.#apply(batch).catch((error: unknown) => {
+            logger.warn('publishing events was interrupted', { reason: messageOf(error) });
+            throw error;
+          }),
       },
     });
     const stop = (): void => this.#stop();
@@ -268,12 +269,30 @@ class Following {
     return this.#position;
   }
 
-  #reportMissed(applied: number, truncatedTo: number): void {
-    const gone = truncatedTo - Math.max(applied, this.#missedTo);
-    if (gone <= 0 || this.#notified.size === 0) return;
-    this.#missedTo = truncatedTo;
-    this.#stretch.countMissed(gone);
-    this.#parts.logger.error('commits left the metadata stream before their events were published', { gone });
+  /** Counts the commits that have left the stream unread, and continues after them. */
+  async #resumeAt(state: StreamState | undefined, position: TailPosition): Promise<TailPosition | undefined> {
+    if (this.#lostLease) return undefined;
+    const { connection, buckets, lost, logger } = this.#parts;
+    const stream = new StreamClient(connection, METADATA_STREAM);
+    const goneTo = (state?.firstSequence ?? 0) - 1;
+    const sequence = goneTo > position.applied ? await truncatedTo(stream, goneTo) : 0;
+    const gone = sequence - position.applied;
+    if (gone <= 0) return position;
+    // Those commits may have changed the configurations too.
+    const records = (await buckets.list()).map(({ record }) => record);
+    const notified = await notifiedAt(stream, { active: true, sequence }, records);
+    if (position.applied > 0) {
+      await lost.add('truncated', gone);
+      this.#stretch.countMissed(gone);
+      logger.error('commits left the metadata stream before their events were published', { gone });
+    } else if (notified.size > 0) {
+      // The checkpoint was lost with the NATS servers, and so were the backlogs (`resumePublisherAt`).
+      await lost.add('recovery', 1);
+      logger.error('the bucket events that were waiting before the recovery are lost');
+    }
+    this.#notified = notified;
+    this.#position = sequence;
+    return { applied: sequence, safe: sequence };
   }
 
   #stop(): void {
@@ -282,43 +301,61 @@ class Following {
   }
 
   async #apply({ messages, applied }: TailBatch): Promise<void> {
+    const { lost } = this.#parts;
     let waiting: OrderedEvent[] = [];
+    let [unreadable, withoutWebhook] = [0, 0];
     // A batch that fails is applied again, and must then start with the same configurations.
     let notified = this.#notified;
     for (const message of messages) {
       const name = parseSubject(message.subject);
       if (name.kind === 'bucket' && notified === this.#notified) notified = notified.copy();
-      waiting.push(...this.#eventsOf(message, name, notified));
+      const events = this.#eventsOf(message, name, notified);
+      if (events === 'unreadable') unreadable += 1;
+      else waiting.push(...events);
       if (waiting.length < IN_FLIGHT_MAX) continue;
-      await this.#publish(waiting);
+      withoutWebhook += await this.#publish(waiting);
       waiting = [];
     }
-    await this.#publish(waiting);
+    withoutWebhook += await this.#publish(waiting);
+    await lost.add('unreadable', unreadable);
+    await lost.add('no-webhook', withoutWebhook);
     this.#position = applied;
     this.#notified = notified;
     const { until, endsThere } = this.#stretch;
     if ((endsThere || this.#notified.size === 0) && applied >= until) this.#stop();
   }
 
-  /** Publishes different keys concurrently, and the events of one key in order. */
-  async #publish(waiting: readonly OrderedEvent[]): Promise<void> {
+  /**
+   * Publishes different keys concurrently, and the events of one key in order. Returns the number of events
+   * whose webhook does not exist.
+   */
+  async #publish(waiting: readonly OrderedEvent[]): Promise<number> {
     const { events, webhooks, holds, disclosures } = this.#parts;
     const sequence = waiting.at(-1)?.change.sequence ?? 0;
     // A consumer that reads the object on any node must find the change.
     await disclosures.ofMessages(sequence);
     await holds.noted(sequence);
     const lines = groupBy(waiting, (event) => event.orderedBy);
+    let withoutWebhook = 0;
     await Promise.all(
       [...lines.values()].map(async (line) => {
         const change = line[0]?.change;
         if (change !== undefined) await holds.wait({ bucket: change.bucket.name, keys: [change.key] });
-        for (const event of line) await ('webhook' in event ? webhooks.append(event) : events.publish(event));
+        for (const event of line) {
+          if (!('webhook' in event)) await events.publish(event);
+          else if ((await webhooks.append(event)) === 'no-webhook') withoutWebhook += 1;
+        }
       }),
     );
-    this.#stretch.count(waiting.length);
+    this.#stretch.count(waiting.length - withoutWebhook);
+    return withoutWebhook;
   }
 
-  #eventsOf(message: TailMessage, name: RecordName, notified: NotifiedBuckets): OrderedEvent[] {
+  #eventsOf(
+    message: TailMessage,
+    name: RecordName,
+    notified: NotifiedBuckets,
+  ): OrderedEvent[] | 'unreadable' {
     try {
       if (name.kind === 'bucket') {
         const record = message.payload.length === 0 ? undefined : decodeBucket(message.payload);
@@ -334,7 +371,7 @@ class Following {
       // events.
       const fields = { subject: message.subject, revision: message.sequence, reason: messageOf(error) };
       this.#parts.logger.error('skipped the event of a metadata record that cannot be decoded', fields);
-      return [];
+      return 'unreadable';
     }
   }
 

@@ -64,6 +64,8 @@ export interface WebhookEvent {
   readonly document: object;
 }
 
+export type Appended = 'stored' | 'no-webhook';
+
 /** Selects events by webhook and account. An omitted part selects all. */
 export interface BacklogFilter {
   readonly webhookId?: string;
@@ -109,13 +111,13 @@ export class BacklogStream {
     await (await this.#admin()).ensureLike(SETTINGS);
   }
 
-  /** Resolves when a quorum has stored the event. An event for a webhook that does not exist is skipped. */
-  async append({ webhook, account, id, sequence, orderedBy, document }: WebhookEvent): Promise<void> {
+  /** Resolves when a quorum has stored the event, or with `no-webhook` if the webhook does not exist. */
+  async append({ webhook, account, id, sequence, orderedBy, document }: WebhookEvent): Promise<Appended> {
     const { table } = this.#parts;
     // The publisher reads the metadata stream itself, so it can be ahead of the view.
     if (sequence > this.#viewedTo || table.get(webhook) === undefined) this.#viewedTo = await table.catchUp();
     const record = table.get(webhook);
-    if (record === undefined) return;
+    if (record === undefined) return 'no-webhook';
     const message = {
       subject: subjectOf({ webhookId: record.id, account }),
       payload: Buffer.from(JSON.stringify(document)),
@@ -126,6 +128,7 @@ export class BacklogStream {
       await (this.#opening ??= this.ensure());
       const outcome = await this.#queue.run(() => this.#client.append(message, TIMEOUT_MS));
       if (outcome.kind !== 'stored') throw unavailable('reason' in outcome ? outcome.reason : outcome.kind);
+      return 'stored';
     } catch (error) {
       // The stream may have been deleted.
       this.#opening = undefined;

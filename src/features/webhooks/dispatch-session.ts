@@ -9,11 +9,13 @@ import { isDeepStrictEqual } from 'node:util';
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { StreamAdmin, type StreamState } from '../../net/bus/jetstream/stream-admin.ts';
 import { StreamTail, type TailBatch, type TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
+import { sumOf } from '../../base/core/amounts.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import { Barrier } from '../../metadata/log/barrier.ts';
 import { Task } from '../../base/platform/task.ts';
 import { enforceLimits } from './backlog-limits.ts';
 import { backlogAddressOf, BACKLOG_STREAM, BACKLOG_SUBJECTS, queuedEventOf } from './backlog-stream.ts';
+import type { LostEvents } from './lost-events.ts';
 import { WebhookSender, type SenderParts } from './webhook-sender.ts';
 import type { StatusStore, WebhookStatus } from './webhook-status.ts';
 import type { WebhookTable } from './webhook-records.ts';
@@ -26,6 +28,7 @@ export interface SessionParts extends Omit<SenderParts, 'onMissingEvent' | 'purg
   readonly connection: BusConnection;
   readonly table: Pick<WebhookTable, 'get' | 'list' | 'catchUp'>;
   readonly statuses: StatusStore;
+  readonly lost: Pick<LostEvents, 'add'>;
   /** The limit of each webhook's backlog. */
   readonly eventsMax: number;
   /** The limit of all backlogs together. The size of the stream may lower it. */
@@ -88,12 +91,25 @@ export class DispatchSession {
     }).run();
     await Promise.all([stopping, following]);
     metrics.setBacklogs([]);
+    if (!signal.aborted) await this.#countIfDeleted(admin);
   }
 
   /** Refuses a stream that was deleted or replaced, because it reuses the sequences. */
   #accept(state: StreamState | undefined, position: TailPosition): TailPosition | undefined {
     this.#stream ??= state;
     return state !== undefined && state.created === this.#stream?.created ? position : undefined;
+  }
+
+  /** Only the queues know what a deleted stream had, so they are counted before the session is given up. */
+  async #countIfDeleted(admin: StreamAdmin): Promise<void> {
+    const { backlog, lost } = this.#parts;
+    const events = sumOf([...this.#senders.values()], (sender) => sender.events);
+    if (events === 0) return;
+    // A stream that is missing may just not be loaded yet. Only another one proves the deletion.
+    await backlog.ensure();
+    const state = await admin.state(BACKLOG_STREAM);
+    if (state !== undefined && state.created !== this.#stream?.created)
+      await lost.add('backlog-deleted', events);
   }
 
   async #apply({ messages }: TailBatch): Promise<void> {
@@ -178,14 +194,20 @@ export class DispatchSession {
 
   /** Saves the counts before it purges the events, so a crash can count a drop twice but never hides one. */
   async #saveAndPurge(sender: WebhookSender): Promise<void> {
-    const { backlog, statuses } = this.#parts;
-    const { status, record, unpurged } = sender;
+    const { backlog, statuses, lost } = this.#parts;
+    const { status, record, unpurged, uncounted } = sender;
     const dropped = [...unpurged];
+    for (const [cause, events] of Array.from(uncounted)) {
+      await lost.add(cause, events);
+      const later = (uncounted.get(cause) ?? 0) - events;
+      if (later === 0) uncounted.delete(cause);
+      else uncounted.set(cause, later);
+    }
     try {
       const isSaved = isDeepStrictEqual(status, this.#saved.get(sender));
       if (!isSaved && (await statuses.write(record.id, status))) this.#saved.set(sender, status);
     } catch (error) {
-      // The purge goes on, because a full stream would stop the event publisher.
+      // The loss is counted, so the purge goes on. A full stream would stop the event publisher.
       this.#report(error);
     }
     for (const [account, sequence] of dropped) {

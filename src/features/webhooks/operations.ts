@@ -17,6 +17,7 @@ export const webhookOperations = (parts: ServiceParts, admin: WebhookAdmin) => (
       return admin.set(request);
     },
     AdminListWebhooks: () => admin.list(),
+    AdminAcknowledgeLostEvents: () => admin.acknowledge(),
     AdminRemoveWebhook: (request) => admin.remove(request),
     AdminTestWebhook: (request) => admin.test(request),
     AdminDiscardWebhookEvents: (request) => admin.discard(request),

@@ -20,6 +20,7 @@ import {
   type BacklogStream,
 } from './backlog-stream.ts';
 import { Endpoint } from './endpoint.ts';
+import type { PublishingReport } from './publishing-report.ts';
 import { generateSecret } from './signature.ts';
 import { withSettings } from './webhook-settings.ts';
 import { droppedByAccount, type StatusStore } from './webhook-status.ts';
@@ -39,8 +40,7 @@ export interface WebhookAdminParts extends Pick<Runtime, 'clock' | 'logger' | 'r
   readonly cipher: SecretCipher;
   readonly gate: Pick<DeletionGate, 'admit'>;
   readonly recovery: Pick<RecoveryState, 'releaseFor'>;
-  /** The sequence of the metadata stream up to which every event has entered its backlog. */
-  readonly publishedSequence: () => Promise<number>;
+  readonly publishing: PublishingReport;
   /** Says which nodes must be upgraded before the cluster can have webhooks. */
   readonly missingSupport: () => string | undefined;
 }
@@ -159,18 +159,25 @@ export class WebhookAdmin {
   }
 
   async list(): Promise<ReplyOf<'AdminListWebhooks'>> {
-    const { table, backlog, publishedSequence } = this.#parts;
+    const { table, backlog, publishing } = this.#parts;
     const sequence = await table.catchUp();
     const records = table.list();
-    if (records.length === 0) return { webhooks: [] };
     // Read before the counts, so that an event that enters a backlog meanwhile is in one of the two.
-    const unchecked = Math.max(0, sequence - (await publishedSequence()));
-    const counts = await backlog.counts({});
+    const report = await publishing.read(sequence);
+    const counts = records.length === 0 ? [] : await backlog.counts({});
     const countsOf = (id: string): BacklogCount[] => counts.filter(({ webhookId }) => webhookId === id);
     return {
       webhooks: await Promise.all(records.map((record) => this.#report(record, countsOf(record.id)))),
-      unchecked_changes: unchecked,
+      ...report,
+      // Read last, because an event is counted as lost before it leaves the other counts.
+      ...(await publishing.losses()),
     };
+  }
+
+  async acknowledge(): Promise<ReplyOf<'AdminAcknowledgeLostEvents'>> {
+    const reply = await this.#parts.publishing.acknowledge();
+    this.#parts.logger.info('an operator acknowledged the lost events', { lost: reply.lost_events });
+    return reply;
   }
 
   /** The ARNs that the buckets of an account may name, as of the local view. */

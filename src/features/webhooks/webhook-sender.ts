@@ -16,6 +16,7 @@
 
 import type { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { LastMessage } from '../../net/bus/jetstream/stream-client.ts';
+import type { LossCause } from '../../contracts/lost-events.ts';
 import { allowsAccount, type WebhookRecord } from '../../contracts/webhooks.ts';
 import { sumOf } from '../../base/core/amounts.ts';
 import { messageOf } from '../../base/core/errors.ts';
@@ -60,6 +61,8 @@ export interface SenderParts extends Pick<Runtime, 'clock' | 'logger' | 'random'
 export class WebhookSender {
   /** The dropped events that are still in the stream: the last sequence for each account. */
   readonly unpurged = new Map<string, number>();
+  /** The dropped events that the count of lost events still lacks. */
+  readonly uncounted = new Map<LossCause, number>();
   readonly #parts: SenderParts;
   /** The account whose turn is next comes first. */
   readonly #queues = new Map<string, AccountQueue>();
@@ -134,6 +137,7 @@ export class WebhookSender {
     const { clock, metrics } = this.#parts;
     const { account } = queue;
     this.unpurged.set(account, sequence);
+    if (reason !== 'discarded') this.uncounted.set(reason, (this.uncounted.get(reason) ?? 0) + events);
     this.#status = withDrop(this.#status, { account, events, reason, atMs: clock.nowMs() });
     metrics.dropped.add(events, { webhook: this.#record.name, reason });
     const fields = { webhook: this.#record.name, account, events, droppedInAll: this.#status.dropped };
@@ -150,7 +154,6 @@ export class WebhookSender {
     this.#endpoint.close();
   }
 
-  /** The change may have removed the cause of the failures, so nothing waits any longer. */
   /** If its last event is queued, the request is for this stream, and no time of an earlier event matters. */
   #discardRequest(): WebhookRecord['discard'] {
     const { discard } = this.#record;
@@ -159,6 +162,7 @@ export class WebhookSender {
       : discard;
   }
 
+  /** The change may have removed the cause of the failures, so nothing waits any longer. */
   #reconfigure(record: WebhookRecord): void {
     this.#endpoint.close();
     this.#endpoint = new Endpoint(record, this.#parts.cipher, this.#parts.clock);

@@ -67,6 +67,9 @@ export function bucketTable(parts: BucketTableParts) {
       return commitBucket(parts, name, undefined, expected);
     },
 
+    /** Every bucket of the local view in name order, without waiting. */
+    listLocal: (): readonly Versioned<BucketRecord>[] => view.decoded.buckets.list(),
+
     /** Every bucket in name order, after a barrier. */
     list: async (): Promise<readonly Versioned<BucketRecord>[]> => {
       await catchUp();

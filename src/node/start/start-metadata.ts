@@ -66,6 +66,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
   for (const notice of replicaNotices(config)) runtime.logger.warn(notice);
   let restores = false as boolean;
   const leases = leaseBucket(plan.bus.control, runtime);
+  const recoveryOptions = await recoveryOptionsOf(plan);
   const plane = await openMetadata({
     viewReserveBytes: VIEW_RESERVE_BYTES,
     ...plan.opening,
@@ -73,11 +74,11 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
       return (restores = pathExists(restoreMarker));
     },
     recordKinds: FEATURE_RECORDS,
-    ...(await recoveryOptionsOf(plan)),
+    ...recoveryOptions,
     markLocally: (provisional) => plan.maintenanceState.update({ provisional }),
     onRestore: async (upTo) => {
       await restoreCarriedStreams({ connection: bus.control, directory: natsServer }, runtime);
-      await resumePublisherAt(leases, self, upTo);
+      await resumePublisherAt(leases, self, upTo, recoveryOptions.isCarriedOver);
     },
     peers: peersOf(config, self),
     holdsShards,

@@ -59,8 +59,12 @@ const TESTED_BY_NAME = ['ListBuckets', 'ListBucketUsage', 'OptionsObject', 'Reso
 /** Anonymous by design; test/cluster/console/sign-in-api.test.ts covers them. */
 const SIGN_IN = ['ListSignInProviders', 'StartSignIn', 'FinishSignIn'];
 
+const WITHOUT_FIELDS = `AdminAcknowledgeLostEvents AdminClock AdminClusterLeases AdminDisks AdminErasure
+  AdminFinalizeUpgrade AdminMaintenance AdminMetadata AdminRestart AdminStorageClasses`;
+
 /** A request for each admin operation that changes something. The others are sent their published example. */
 const ADMIN_REQUESTS = {
+  ...Object.fromEntries(WITHOUT_FIELDS.split(/\s+/).map((name) => [name, () => ({})])),
   AdminCreateAccount: ({ site }) => ({ name: site.toLowerCase() }),
   AdminDeleteAccount: ({ created }) => ({ account: created.account }),
   AdminAddUser: ({ site }) => userRequest(`${site}-more`),
@@ -72,22 +76,13 @@ const ADMIN_REQUESTS = {
   AdminKmsUse: ({ kmsKey }) => ({ key: kmsKey.arn }),
   AdminLimitKey: ({ accessKeyId }) => ({ access_key_id: accessKeyId, expires: '2099-01-01T00:00:00Z' }),
   AdminConvertBucket: ({ Bucket }) => ({ bucket: Bucket }),
-  AdminClusterLeases: () => ({}),
-  AdminDisks: () => ({}),
   AdminDiscardLost: ({ Bucket }) => ({ bucket: Bucket }),
   AdminRecovery: () => ({ action: 'accept' }),
   AdminListLost: ({ Bucket }) => ({ bucket: Bucket }),
-  AdminErasure: () => ({}),
-  AdminStorageClasses: () => ({}),
   AdminChangeSetting: () => ({ key: 'scrub.period_days' }),
   AdminFastReads: ({ Bucket }) => ({ bucket: Bucket, rules: [{ keys: '*', full_copy: true }] }),
-  AdminMetadata: () => ({}),
-  AdminFinalizeUpgrade: () => ({}),
   AdminCreateJoinToken: () => exampleOf(operations.AdminCreateJoinToken),
   AdminRevokeJoinToken: () => exampleOf(operations.AdminRevokeJoinToken),
-  AdminMaintenance: () => ({}),
-  AdminClock: () => ({}),
-  AdminRestart: () => ({}),
   AdminMembership: () => ({ count: true }),
   AdminRemoveSite: ({ site }) => ({ name: site }),
   AdminReplication: () => ({ action: 'resume' }),

@@ -55,7 +55,9 @@ export interface NodeState extends NodeObservation {
   readonly pendingRepairShards: number | undefined;
 }
 
-export interface ClusterState extends Pick<Observations, 'webhooks'> {
+export interface ClusterState {
+  /** A string says why they could not be listed. */
+  readonly webhooks?: ReplyOf<'AdminListWebhooks'>['webhooks'] | string | undefined;
   readonly nodes: readonly NodeState[];
   readonly health: Health;
   /** Undefined if no node answers. */
@@ -117,7 +119,7 @@ export class ClusterWatcher {
       nodes,
       health: healthOf(observed, systemClock.nowMs()),
       membership,
-      webhooks: observed.webhooks,
+      webhooks: webhooksIn(observed),
     };
   }
 
@@ -361,4 +363,8 @@ export function leaderOf(nodes: readonly NodeState[]): string | undefined {
 
 export function requestsOf(nodes: readonly NodeState[]): number {
   return nodes.reduce((sum, node) => sum + (node.traffic?.requests ?? 0), 0);
+}
+
+function webhooksIn({ events }: Observations): ClusterState['webhooks'] {
+  return typeof events === 'object' ? events.webhooks : events;
 }

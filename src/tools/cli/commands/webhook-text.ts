@@ -1,6 +1,8 @@
 // Formats webhooks for `predastore webhook`.
 
 import type { ReplyOf } from '../../../contracts/operations.ts';
+import { lossText } from '../../../contracts/lost-events.ts';
+import { unusableTargetText, type EventReport } from '../../../cluster/health/event-findings.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
 import type { AccountLabel } from './account-names.ts';
 
@@ -41,6 +43,27 @@ export function reportLines(webhook: WebhookReport, label: AccountLabel = String
     ...(failure === undefined ? [] : [`  failing   ${failure}`]),
     ...(dropped === 0 ? [] : [`  dropped   ${dropsOf(webhook)}${sharesOf(webhook, 'dropped')}`]),
   ];
+}
+
+/** What the backlogs do not show. */
+export function publishingLines(report: EventReport): readonly string[] {
+  const { unchecked_changes: unchecked = 0, unusable_targets: targets = [], lost_events: losses } = report;
+  const uncounted =
+    'Events that are lost before a backlog are counted only after "predastore upgrade finalize".';
+  return [
+    ...(unchecked === 0
+      ? []
+      : [`The backlogs may lack the events of the last ${counted(unchecked, 'change')}.`]),
+    ...targets.map(unusableTargetText),
+    ...(losses === undefined && report.webhooks.length > 0 ? [uncounted] : []),
+    ...(losses === undefined || losses.length === 0
+      ? []
+      : ['Events were lost since the last "predastore webhook acknowledge":', ...lossLines(losses)]),
+  ];
+}
+
+export function lossLines(losses: NonNullable<EventReport['lost_events']>): readonly string[] {
+  return losses.map((loss) => `  ${lossText(loss)} (${loss.cause}, last at ${loss.last})`);
 }
 
 function backlogOf({ backlog, oldest_event: oldest }: WebhookReport): string {

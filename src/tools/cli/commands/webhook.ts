@@ -11,7 +11,7 @@ import { accountLabels } from './account-names.ts';
 import { changeSetting, fileValue, listValue, NONE, type Comparison, type Values } from './change-setting.ts';
 import { printOutcome, type NodeCalls, type Outcome } from './node-calls.ts';
 import { secretIn } from './secret-input.ts';
-import { reportLines, settingLines } from './webhook-text.ts';
+import { lossLines, publishingLines, reportLines, settingLines } from './webhook-text.ts';
 
 type Flags = Input<typeof WEBHOOK>['flags'];
 type Webhook = Omit<ReplyOf<'AdminSetWebhook'>, 'secret'>;
@@ -26,7 +26,7 @@ type Action = (
 export async function webhook(input: Input<typeof WEBHOOK>): Promise<number> {
   const { flags, subcommand, args } = input;
   const [name = ''] = args;
-  if (subcommand !== 'list' && !/^[A-Za-z0-9][\w-]{0,62}$/.test(name))
+  if (subcommand !== 'list' && subcommand !== 'acknowledge' && !/^[A-Za-z0-9][\w-]{0,62}$/.test(name))
     throw misuse('a name has up to 63 letters, digits, - and _, and begins with a letter or digit');
   const settings = { ...plainSettingsIn(flags), ...(await fileSettingsIn(flags)) };
   return printOutcome(input, (calls) => ACTIONS[subcommand](calls, name, settings, input));
@@ -37,10 +37,15 @@ const ACTIONS: Readonly<Record<Input<typeof WEBHOOK>['subcommand'], Action>> = {
     const json = await calls.askAny('AdminListWebhooks', {});
     const label = await accountLabels(calls);
     const lines = json.webhooks.flatMap((one) => reportLines(one, label));
-    const { unchecked_changes: unchecked = 0 } = json;
-    if (unchecked > 0)
-      lines.push(`The backlogs may lack the events of the last ${counted(unchecked, 'change')}.`);
-    return { json, lines: lines.length === 0 ? ['no webhooks'] : lines };
+    return { json, lines: [...(lines.length === 0 ? ['no webhooks'] : lines), ...publishingLines(json)] };
+  },
+  acknowledge: async (calls) => {
+    const json = await calls.askAny('AdminAcknowledgeLostEvents', {});
+    const lines = lossLines(json.lost_events);
+    return {
+      json,
+      lines: lines.length === 0 ? ['No lost events are counted.'] : ['Acknowledged the loss of:', ...lines],
+    };
   },
   add: async (calls, name, { unset: _defaults, url, accounts, ...rest }) => {
     if (url === undefined || accounts === undefined) throw misuse('webhook add needs --url and --account');

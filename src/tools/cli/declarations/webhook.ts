@@ -14,7 +14,7 @@ export const WEBHOOK = {
   ...OPERATOR,
   summary: 'manage the HTTP endpoints that receive bucket events',
   subcommands: {
-    list: { summary: 'list the webhooks with their backlogs and failures' },
+    list: { summary: 'list the webhooks with their backlogs and failures, and lost events' },
     add: {
       args: 'NAME',
       summary: 'register a webhook; needs --url and --account, and prints its secret once',
@@ -36,6 +36,7 @@ export const WEBHOOK = {
       summary: 'drop the waiting events',
       options: { '--account ACCOUNT...': 'only those of these accounts' },
     },
+    acknowledge: { summary: 'clear the count of lost events, which ends their finding' },
     remove: { args: 'NAME', summary: 'remove a webhook and its waiting events' },
   },
   options: JSON_OPTION,

@@ -14,6 +14,7 @@ import {
   leaseBucket,
   resumePublisherAt,
 } from '../../../../src/cluster/election/leader-lease.ts';
+import { LostEvents } from '../../../../src/features/webhooks/lost-events.ts';
 import type { MetadataPlane } from '../../../../src/metadata/metadata-store.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
@@ -66,6 +67,7 @@ function publisher(holder: string, events = new EventLog(bus.control), overrides
     lease: new LeaderLease({ values, clock: new TestClock({ speed: 16 }), holder }),
     events,
     webhooks: { append: () => Promise.reject(new Error('these buckets have no webhooks')) },
+    lost: new LostEvents({ values, clock, members: { clusterVersion: 6 } }),
     logger: silentLogger,
     metrics: noMetrics,
     ...overrides,

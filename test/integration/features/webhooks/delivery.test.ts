@@ -20,6 +20,9 @@ import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
 import { systemRandom as random } from '../../../../src/base/platform/random.ts';
 import { BACKLOG_STREAM, BacklogStream } from '../../../../src/features/webhooks/backlog-stream.ts';
 import { DISPATCHER_LEASE, WebhookDispatcher } from '../../../../src/features/webhooks/dispatcher.ts';
+import { LostEvents } from '../../../../src/features/webhooks/lost-events.ts';
+import { PublishingReport } from '../../../../src/features/webhooks/publishing-report.ts';
+import { StreamClient } from '../../../../src/net/bus/jetstream/stream-client.ts';
 import { WebhookAdmin } from '../../../../src/features/webhooks/webhook-admin.ts';
 import { WebhookMetrics } from '../../../../src/features/webhooks/webhook-metrics.ts';
 import { StatusStore } from '../../../../src/features/webhooks/webhook-status.ts';
@@ -122,6 +125,7 @@ beforeAll(async () => {
     table,
     backlog,
     cipher,
+    lost: new LostEvents({ values, clock, members: { clusterVersion: 6 } }),
     statuses: new StatusStore(values),
     clock,
     random,
@@ -131,13 +135,18 @@ beforeAll(async () => {
     ...parts,
     recovery: { releaseFor: async () => undefined },
     missingSupport: () => outdatedNodes,
-    publishedSequence: () => publishedSequence(values),
+    publishing: new PublishingReport({
+      ...parts,
+      buckets: plane.buckets,
+      stream: new StreamClient(connection, 'KV_s3'),
+      publishedSequence: () => publishedSequence(values),
+    }),
   });
   startDispatcher();
   outdatedNodes = 'Upgrade node 2.';
   await expect(register('early')).rejects.toThrow('Upgrade node 2.');
   outdatedNodes = undefined;
-  expect(await admin.list()).toEqual({ webhooks: [] });
+  expect(await admin.list()).toEqual({ webhooks: [], lost_events: [] });
   const stream = await (await StreamAdmin.open(connection)).state(BACKLOG_STREAM);
   wasIdle = stream === undefined && (await values.read(DISPATCHER_LEASE)) === undefined;
   await register('first');

@@ -192,6 +192,7 @@ export const WITHOUT_MODEL = {
     'AdminTestWebhook',
     'AdminRemoveWebhook',
     'AdminDiscardWebhookEvents',
+    'AdminAcknowledgeLostEvents',
     'AdminAddOidcProvider',
     'AdminSetOidcProvider',
     'AdminTestOidcProvider',

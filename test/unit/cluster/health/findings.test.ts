@@ -54,6 +54,11 @@ const webhook = (days) => ({
   all: { webhooks: 1 },
   webhooks: [{ name: 'w', failure: '500', backlog: 1, dropped: 0, oldest_event: inDays(days) }],
 });
+const events = (report) => ({ all: { has_event_targets: true }, webhooks: [], events: report });
+const dropping = (reason) => ({
+  all: { webhooks: 1 },
+  webhooks: [{ name: 'w', backlog: 0, dropped: 9, last_drop: inDays(0), last_drop_reason: reason }],
+});
 
 const ofMachine = (code) => [code, first({ machine_findings: [found(code, 'What.', 'How.')] })];
 
@@ -121,6 +126,10 @@ const CASES = Object.entries({
     ['expiry-awaits-replication', { work: { lifecycle: { unreplicated: 2 } } }],
     ['webhook-held', { all: { webhooks: 1 }, webhooks: [{ name: 'w', held: true, backlog: 0, dropped: 0 }] }],
     ['webhook-behind', webhook(-1)],
+    ['webhook-unusable', events({ unusable_targets: [{ bucket: 'b', webhook: 'w', cause: 'no-webhook' }] })],
+    ['events-behind', events({ unchecked_changes: 1, unchecked_seconds: 300 })],
+    ['events-lost', events({ lost_events: [{ cause: 'truncated', count: 9, last: inDays(-30) }] })],
+    ['events-lost', dropping('overflow')],
   ],
   unknown: [
     ['not-reported', { work: null }],
@@ -141,10 +150,6 @@ const CASES = Object.entries({
     ['mixed-versions', first({ version: '1.1.0' })],
     ['upgrade-unfinished', { all: { cluster_version_max: 2 } }],
     ['webhook-failing', webhook(0)],
-    [
-      'webhook-failing',
-      { all: { webhooks: 1 }, webhooks: [{ name: 'w', backlog: 0, dropped: 9, last_drop: inDays(0) }] },
-    ],
     [
       'class-lower-parity',
       {
@@ -194,7 +199,7 @@ function scriptedCluster(fault) {
     ({
       AdminStatus: changed(id, { ...SOUND, ...fault.all }, fault.first),
       AdminMaintenance: changed(id, WORK, fault.work),
-      AdminListWebhooks: webhooks && { webhooks },
+      AdminListWebhooks: webhooks && { webhooks, ...fault.events },
       AdminReplication: fault.ofEarlierRelease,
     })[operation];
   jest.spyOn(systemClock, 'nowMs').mockReturnValue(NOW_MS);
@@ -261,6 +266,9 @@ test.each([
   ['a sound cluster', {}],
   ['a disk above its own watermark', disk({ free_bytes: 10, near_full_bytes: 5 })],
   ['space that is about to return', disk({ free_bytes: 10, waiting_bytes: 40, waiting_seconds: 60 })],
+  ['a burst of events', events({ unchecked_changes: 50_000, unchecked_seconds: 60, lost_events: [] })],
+  ['a drop that was acknowledged', { ...dropping('overflow'), events: { lost_events: [] } }],
+  ['a drop that an operator asked for', dropping('discarded')],
   ['a short outage of another site', site({ oldest: inDays(0) })],
   ['the nodes of one machine', { all: { critical_domains: ['a'] }, domains: ['a', 'a', 'a'] }],
 ])('%s needs no action', async (_name, fault) => {

@@ -34,7 +34,7 @@ const WITHDRAWING = names(`
 
 const OTHER_CHANGES = names(`
   AbortMultipartUpload AddClientIDToOpenIDConnectProvider AdminAddOidcProvider AdminAddSite AdminAddWebhook
-  AdminChangeSetting AdminClock AdminClusterLeases AdminConvertBucket AdminCreateAccount
+  AdminAcknowledgeLostEvents AdminChangeSetting AdminClock AdminClusterLeases AdminConvertBucket AdminCreateAccount
   AdminCreateJoinToken AdminCreateKey AdminCreateRole AdminDiscardLost AdminDiscardWebhookEvents AdminDisks
   AdminErasure AdminFastReads AdminFinalizeUpgrade AdminMaintenance AdminMembership AdminMetadata
   AdminRecovery AdminReplication AdminReplicationRetry AdminRestart AdminSetQuota AdminSetRateLimit
