@@ -1,13 +1,40 @@
-// Parses the destination ARN of a replication rule, and defines the headers that identify a bucket to another
-// site.
+// Parses the destination ARN of a replication rule, and defines the headers that tell another site which
+// bucket it has reached, and what that bucket has lost.
 
 /** Headers of the reply to GetBucketVersioning. Another site recognizes the origin of a replica by them. */
 export const BUCKET_ID_HEADER = 'x-predastore-bucket-id';
 export const BUCKET_CREATED_HEADER = 'x-predastore-bucket-created';
-/** Changes with the history of the metadata: after a recovery, the site may lack replicas. */
+/**
+ * Changes with the history of the metadata: after a recovery, the site may lack replicas. After a discard in
+ * the bucket, DISCARD_SEPARATOR and the id of that discard follow, so that earlier releases verify too.
+ */
 export const METADATA_EPOCH_HEADER = 'x-predastore-metadata-epoch';
 /** The value of that header in a store that has never gone back. */
 export const FIRST_EPOCH = 'first';
+export const DISCARD_SEPARATOR = ';';
+
+/** With this header set to `true`, the reply to GetBucketVersioning has BUCKET_LOSSES_HEADER. */
+export const ASK_LOSSES_HEADER = 'x-predastore-ask-losses';
+/**
+ * NO_LOSSES, LOSSES_UNKNOWN, or a text that changes with the set of the bucket's unreadable objects and
+ * versions. Releases up to 0.8.0 and other stores do not send it.
+ */
+export const BUCKET_LOSSES_HEADER = 'x-predastore-bucket-losses';
+export const NO_LOSSES = 'none';
+/** The nodes have not finished counting, or too many of them are down. */
+export const LOSSES_UNKNOWN = 'unknown';
+
+/** A version id, a slash and the key in base64url. The reply then has VERSION_LOSS_HEADER. */
+export const ASK_VERSION_HEADER = 'x-predastore-ask-version';
+export const VERSION_LOSS_HEADER = 'x-predastore-version-loss';
+/**
+ * `none`: the version is readable, or is absent for another reason than a discard. `lost`: it takes its bytes
+ * again. `locked`: it does not, because a lock protects its readable parts. `unavailable`: it does not,
+ * because a node or a disk may still have them.
+ */
+export const VERSION_LOSSES = ['none', 'lost', 'locked', 'unavailable', 'discarded'] as const;
+export type VersionLoss = (typeof VERSION_LOSSES)[number];
+
 /** The longest list of buckets that a replica carries. */
 export const REPLICA_SOURCES_MAX = 8;
 

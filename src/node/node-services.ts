@@ -144,6 +144,7 @@ interface Administration {
   readonly changeRing: AdminAnswers<'AdminMembership'>['AdminMembership'];
   readonly readiness: () => Promise<Readiness>;
   readonly reencoding: Reencoding;
+  readonly losses: ServicePlan['losses'];
 }
 
 export class NodeServices {
@@ -237,7 +238,7 @@ export class NodeServices {
     await withStartupRetry(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
     const accessLog = features.started(startAccessLog);
     const expiring = { ...stores, objects: withLoggedExpiry(stores.objects, accessLog) };
-    const { nodeHandlers, changeRing, readiness, reencoding } = await this.#startAdministration(
+    const { nodeHandlers, changeRing, readiness, reencoding, losses } = await this.#startAdministration(
       storageParts,
       authorities,
       {
@@ -256,7 +257,7 @@ export class NodeServices {
     const limited = { self, bus, table: metadata.rateLimits, refusals: this.#refusals };
     const { limiter } = await this.#parts.run('rate limits', () => startRateLimits(limited, this.#runtime));
     const limits = { admission: load.admission, rateLimits: limiter };
-    const handled = { features, nodeHandlers, stores, changeFeed, positionTokens, time };
+    const handled = { features, nodeHandlers, stores, changeFeed, positionTokens, time, losses };
     const plan = { ...this.#settings, self, bus, metadata, identities, layout, ...limits, ...handled };
     const service = await this.#parts.start(
       'service',
@@ -296,7 +297,7 @@ export class NodeServices {
     const survey = await this.#parts.run('survey', () => new Survey(surveyed));
     const stored = { ...data, metadata, store, heldDisks, scrubMirrors, scheduler, survey, gate };
     const { maintenance, sweeps } = await this.#startMaintenance({ ...others, bus, membership }, stored);
-    const searched = { bus, layout, maintenance, secrets: this.features.started(startKms).keyService };
+    const searched = { self, bus, layout, maintenance, secrets: this.features.started(startKms).keyService };
     const lost = await this.#parts.run('lost objects', () =>
       startLostObjects({ ...searched, ...stored }, this.#runtime),
     );
@@ -344,7 +345,7 @@ export class NodeServices {
       const lacks = own.ready ? catchUp.reason() : undefined;
       return lacks === undefined ? own : { ...own, lacks };
     };
-    return { nodeHandlers, changeRing, readiness, reencoding };
+    return { nodeHandlers, changeRing, readiness, reencoding, losses: lost.reports };
   }
 
   #startDoctor(

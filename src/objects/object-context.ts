@@ -14,6 +14,7 @@ import type { PlacementRing } from '../storage/placement/pool.ts';
 import type { PlacementRules } from '../storage/placement/wanted-layout.ts';
 import type { WriteRoom } from '../storage/placement/write-room.ts';
 import type { BodyTurns } from './body-turns.ts';
+import type { RecordProbe } from './record-probe.ts';
 import type { ReplicationClaims } from './removal.ts';
 import type { DamageReports } from './repair/damage-reports.ts';
 import type { OverflowReports } from './write/overflow-reports.ts';
@@ -29,6 +30,8 @@ export interface ObjectContext extends BlobContext {
   readonly bodyTurns: BodyTurns;
   readonly kmsSecrets: KmsSecrets;
   readonly replicationClaims: ReplicationClaims;
+  /** Absent: every record counts as readable. */
+  readonly recordProbe?: RecordProbe;
 }
 
 export interface BlobContext extends Pick<Runtime, 'clock' | 'logger' | 'random'> {

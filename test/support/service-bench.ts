@@ -179,6 +179,7 @@ const WITHOUT_NODE = {
   changeFeed: absent('ServiceUnavailable', { positionOf: () => undefined }),
   writeTokens: absent('NotImplemented'),
   sessions: absent('InvalidToken', { metadataEpoch: '' }),
+  losses: { ofBucket: async () => 'none', ofVersion: async () => 'none', lastDiscardOf: () => undefined },
   sts: { missingSupport: () => undefined, audit: { issued: () => undefined, refused: () => undefined } },
   usage: absent('ServiceUnavailable', { catchUp: async () => undefined, buckets: () => [] }),
   snapshots: absent('ServiceUnavailable', {

@@ -6,7 +6,11 @@ import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import { storageNodes } from '../../contracts/config/config.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { NodeId } from '../../base/core/ids.ts';
+import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import { askOverBus } from './observe.ts';
+import { PeerLosses } from './peer-losses.ts';
+import { recordFaultOf } from '../../objects/maintenance/lost/find-unreadable.ts';
+import { LossReports } from '../../objects/maintenance/lost/loss-reports.ts';
 import { discardLost, listLost, type LostParts } from '../../objects/maintenance/lost/lost-admin.ts';
 import { LossCount } from '../../objects/maintenance/lost/loss-count.ts';
 import {
@@ -16,15 +20,20 @@ import {
 } from '../../objects/maintenance/lost/missing-secrets.ts';
 import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import type { BlobContext } from '../../objects/object-context.ts';
+import type { ObjectContext } from '../../objects/object-context.ts';
+import type { RecordProbe } from '../../objects/record-probe.ts';
 import type { AdminAnswers } from '../../s3/service/handler.ts';
 
+/** A verification checks every version of a bucket, and they share the reports of the nodes for this long. */
+const PROBE_AGE_MAX_MS = 5_000;
+
 export interface LostObjectsPlan {
+  readonly self: NodeId;
   readonly bus: Bus;
   readonly layout: ClusterLayout;
   readonly metadata: MetadataPlane;
   readonly ring: ClusterRing;
-  readonly objects: Pick<BlobContext, 'shards'>;
+  readonly objects: ObjectContext;
   readonly scheduler: LostParts['scheduler'];
   readonly maintenance: Maintenance;
   readonly secrets: SecretSource;
@@ -33,6 +42,7 @@ export interface LostObjectsPlan {
 export interface LostObjects {
   readonly admin: AdminAnswers<'AdminListLost' | 'AdminDiscardLost'>;
   readonly count: LossCount;
+  readonly reports: LossReports;
   stop(): Promise<void>;
 }
 
@@ -70,9 +80,21 @@ export function startLostObjects(plan: LostObjectsPlan, { clock, random, logger 
     count.lacksSecrets = isMissing;
     maintenance.ask('repair');
   });
+  if (objects.recordProbe !== undefined) objects.recordProbe.faultOf = recordProbeOf(parts);
+  const peers = new PeerLosses({
+    connection: bus.control,
+    ask,
+    clock,
+    members: membersNow,
+    mayHaveEarlierNodes: () => metadata.members.clusterVersion < VERSION_6,
+    tolerated: () => toleratedBy(maintenance),
+  });
+  const serving = peers.serve(plan.self, () => maintenance.nodeLosses);
   return {
     count,
+    reports: new LossReports({ objects, metadata, counts: () => peers.collect() }),
     stop: () => {
+      serving.unsubscribe();
       count.stop();
       return search.stop();
     },
@@ -81,4 +103,18 @@ export function startLostObjects(plan: LostObjectsPlan, { clock, random, logger 
       AdminDiscardLost: (request) => discardLost(parts, request),
     },
   };
+}
+
+function recordProbeOf({ probe, clock }: LostParts): RecordProbe['faultOf'] {
+  let last: { readonly atMs: number; readonly probes: ReturnType<LostParts['probe']> } | undefined;
+  return async (record) => {
+    if (last === undefined || clock.monotonicMs() - last.atMs >= PROBE_AGE_MAX_MS)
+      last = { atMs: clock.monotonicMs(), probes: probe() };
+    return recordFaultOf(await last.probes, record);
+  };
+}
+
+/** By the census of this node. Before the first one, its own report is incomplete anyway. */
+function toleratedBy({ report }: Maintenance): number {
+  return Math.min(...(report.repair.protection?.groups ?? []).map(({ nodeFailures }) => nodeFailures));
 }

@@ -140,8 +140,8 @@ const PERMISSIONS: Readonly<Record<NatsRole, NatsPermissions>> = {
  * and some carry keys or whole bodies.
  */
 const INTERNAL_FAMILIES = `admin applied clock digest farewell gateways held-disk inbox io journal key-use
-  keycopy layout layout-wanted lease-holder logflush logins members pace pinned rates recover relay room
-  settings stored streams superseded traffic unused view webhooks`.split(/\s+/);
+  keycopy layout layout-wanted lease-holder logflush logins losses members pace pinned rates recover relay
+  room settings stored streams superseded traffic unused view webhooks`.split(/\s+/);
 /** A subject and a queue group. A member of the nodes' group would take requests away from them. */
 const ANY_QUEUE_GROUP = '> >';
 /** The requests for a server's state. None of them changes it. */

@@ -2,8 +2,15 @@
 
 import { operation } from '../declaration.ts';
 import { ofBucket } from '../members.ts';
-import { BUCKET_CREATED_HEADER, BUCKET_ID_HEADER } from '../replica.ts';
-import { text, oneOf, object } from '../shape.ts';
+import {
+  ASK_LOSSES_HEADER,
+  ASK_VERSION_HEADER,
+  BUCKET_CREATED_HEADER,
+  BUCKET_ID_HEADER,
+  BUCKET_LOSSES_HEADER,
+  VERSION_LOSS_HEADER,
+} from '../replica.ts';
+import { flag, text, oneOf, object } from '../shape.ts';
 import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS } from './shared.ts';
 
 export const getBucketVersioning = operation('GetBucketVersioning', {
@@ -12,8 +19,20 @@ export const getBucketVersioning = operation('GetBucketVersioning', {
   http: 'GET bucket?versioning',
   action: 's3:GetBucketVersioning',
   errors: [...BUCKET_ERRORS, 'ServiceUnavailable'],
-  request: ofBucket,
-  replyHeaders: [BUCKET_ID_HEADER, BUCKET_CREATED_HEADER],
+  request: {
+    ...ofBucket,
+    ReplicaLosses: flag('Asks whether the bucket has objects or versions that cannot be read.')
+      .header(ASK_LOSSES_HEADER)
+      .optional(),
+    ReplicaLossOf: text(
+      1500,
+      'Asks that for one version: its id, a slash and its key in base64url.',
+      '^[^/]{1,64}/[A-Za-z0-9_-]+$',
+    )
+      .header(ASK_VERSION_HEADER)
+      .optional(),
+  },
+  replyHeaders: [BUCKET_ID_HEADER, BUCKET_CREATED_HEADER, BUCKET_LOSSES_HEADER, VERSION_LOSS_HEADER],
   replyDocument: 'VersioningConfiguration',
   reply: { Status: oneOf(['Enabled', 'Suspended'], 'Absent: the bucket was never versioned.').optional() },
 });

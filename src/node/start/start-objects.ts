@@ -7,6 +7,7 @@ import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
 import type { Config } from '../../contracts/config/config.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { RecordProbe } from '../../objects/record-probe.ts';
 import { ReplicationClaims } from '../../objects/removal.ts';
 import type { ObjectContext } from '../../objects/object-context.ts';
 import type { KmsSecrets } from '../../objects/customer-key.ts';
@@ -69,6 +70,7 @@ function createObjectContext(
     turns: new KeyLocks(),
     kmsSecrets,
     replicationClaims: new ReplicationClaims(),
+    recordProbe: new RecordProbe(),
     room,
     overflows: new OverflowReports({ logger, metrics: runtime.metrics }),
     bodyTurns: new BodyTurns(clock),

@@ -83,6 +83,7 @@ export interface NodeReports {
 export interface ServicePlan extends ServerPlan {
   readonly stores: Stores;
   readonly time: ServiceParts['time'];
+  readonly losses: ServiceParts['losses'];
   readonly features: Features;
   /** The operations that neither the S3 service nor a feature handles. */
   readonly nodeHandlers: Omit<Parameters<typeof createService>[1], FeatureOperation>;
@@ -143,6 +144,7 @@ function servicePartsOf(plan: ServicePlan, runtime: Runtime): ServiceParts {
     accounts: plan.identities.accounts,
     nowMs: () => runtime.clock.nowMs(),
     time: plan.time,
+    losses: plan.losses,
     region: config.region,
     anyRegion: config.s3.anyRegion,
     defaultCorsOrigins: config.s3.defaultCorsOrigins,

@@ -21,6 +21,8 @@ import { addressOf, isLive, lookUpVersion } from '../read/find-record.ts';
 import { hasGivenId, nextVersion, replicated, versioningOf, type NextVersion } from './next-version.ts';
 import { repairPartialBatch, withdrawVersion } from './withdraw-version.ts';
 import { countsRemovedNode, withoutRemovedNodes, type ShardsNeeded } from './removed-nodes.ts';
+import { withBytesOf } from './lost-version.ts';
+import { replaceRecord } from './revise-object.ts';
 import { retryCommit } from './retry-commit.ts';
 import { appliedVersioning, commitObjectWithinQuota, type QuotaTarget } from './within-quota.ts';
 import { versionName } from '../../metadata/subjects.ts';
@@ -156,7 +158,8 @@ async function commitVersion(
   const placed = hasGivenId(target, record)
     ? await placeReplica(context, address, replicated(context, target, record), current)
     : undefined;
-  if (placed !== undefined && placed.kind !== 'new') return placed;
+  if (placed !== undefined && placed.kind !== 'new')
+    return repairVersion(context, target, placed, { record, condition });
   const change =
     placed?.change ?? (await nextVersion(context, { object: target, versioning, record, current }));
   assertKeepsVersions(change, current, versioning);
@@ -171,6 +174,22 @@ async function commitVersion(
     return keepVersion(context, target, placed === undefined ? change.head : record, outcome.revision);
   if (current !== undefined) await repairPartialBatch(context, address, current);
   return { kind: 'raced' };
+}
+
+/** The key already has the version that was sent. It takes the bytes if it has lost its own. */
+async function repairVersion(
+  context: ObjectContext,
+  target: CommitTarget,
+  placed: Exclude<ReplicaPlace, { readonly kind: 'new' }>,
+  { record: sent, condition }: Pick<NewVersion, 'record' | 'condition'>,
+): Promise<CommitResult> {
+  if (placed.kind === 'raced') return placed;
+  const found = await lookUpVersion(context, addressOf(target), versionName(placed.record));
+  if (found === undefined) return { kind: 'raced' };
+  const record = await withBytesOf(context, found.record, sent);
+  if (record === undefined) return placed;
+  const outcome = await replaceRecord(context, target, found, { record, condition });
+  return outcome.kind === 'conflict' ? { kind: 'raced' } : { kind: 'committed', record };
 }
 
 function assertKeepsVersions(
@@ -233,8 +252,8 @@ type ReplicaPlace =
 
 /**
  * Decides where a replica goes among the versions of its key. Its id alone decides, so all sites end with the
- * same order, in whatever order the versions arrive. A replica never replaces a version. Imported
- * versions are placed in the same way.
+ * same order, in whatever order the versions arrive. A replica never replaces another version.
+ * Imported versions are placed in the same way.
  */
 async function placeReplica(
   context: ObjectContext,

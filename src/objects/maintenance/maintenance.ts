@@ -10,6 +10,7 @@ import { RepairQueue } from './repair-queue.ts';
 import { RepairSweep } from './repair-sweep.ts';
 import { Lifecycle, type LifecycleSources } from './lifecycle.ts';
 import type { LossCount } from './lost/loss-count.ts';
+import type { NodeLosses } from './lost/loss-reports.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import type { MetadataBackups } from './metadata-backups.ts';
 import { Orphans } from './orphans.ts';
@@ -115,6 +116,18 @@ export class Maintenance {
       lifecycle: this.#lifecycle.report,
       copies: this.#copies?.report,
     };
+  }
+
+  /**
+   * The first sweep of a process must end before it can say that nothing is lost. A later one raises a doubt
+   * with the first shard that it cannot rebuild, and the count settles that.
+   */
+  get nodeLosses(): NodeLosses {
+    const buckets = this.losses?.buckets;
+    if (buckets !== undefined) return { isComplete: true, buckets: Object.fromEntries(buckets) };
+    const { completedPass, running, failed } = this.#sweep.report;
+    const isInDoubt = completedPass === 0 || (running && failed > 0) || this.#isCountDue;
+    return { isComplete: !isInDoubt || this.disabled.includes('repair'), buckets: {} };
   }
 
   /** The writes with a shard that a reader or scrubbing has reported, and that could not be rebuilt. */

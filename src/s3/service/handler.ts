@@ -13,6 +13,7 @@ import type { AccountDirectory, IdentitySource } from '../../auth/identity.ts';
 import type { Sessions } from '../../auth/sessions/sessions.ts';
 import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
 import type { CustomerKey } from '../../objects/customer-key.ts';
+import type { LossReports } from '../../objects/maintenance/lost/loss-reports.ts';
 import type { MultipartStore } from '../../objects/multipart-store.ts';
 import type { ObjectStore } from '../../objects/object-store.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
@@ -65,6 +66,7 @@ export interface ServiceParts {
   readonly buckets: BucketStore;
   readonly snapshotBuckets: SnapshotBuckets;
   readonly view: LocalView;
+  readonly losses: Pick<LossReports, 'ofBucket' | 'ofVersion' | 'lastDiscardOf'>;
   /** Reads of write-once keys without a barrier, and the waits that they need. */
   readonly leases: {
     readonly records: Pick<LeasedRecords, 'find'>;

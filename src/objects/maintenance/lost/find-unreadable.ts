@@ -4,11 +4,12 @@
 // were asked. Shards that were deleted or moved meanwhile are therefore never taken for lost.
 
 import type { ReplyOf } from '../../../contracts/operations.ts';
-import type { BlobRecord } from '../../../contracts/records.ts';
+import type { BlobRecord, ObjectRecord } from '../../../contracts/records.ts';
 import { sumOf } from '../../../base/core/amounts.ts';
 import type { BlobHolder, HolderPage, HolderQuery } from '../../../metadata/ledger/blob-holders.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
 import { versionName } from '../../../metadata/subjects.ts';
+import type { RecordFault } from '../../record-probe.ts';
 import type { SecretProbe } from './missing-secrets.ts';
 import { probeBlobs, type BlobFault, type ProbeParts } from './shard-probe.ts';
 
@@ -64,6 +65,24 @@ export async function findUnreadable(
   return { findings, next };
 }
 
+/** Whether clients can list the record in its bucket, unlike a part or what only snapshots hold. */
+export function isVersion(holder: BlobHolder): holder is BlobHolder & { readonly record: ObjectRecord } {
+  return holder.kind === 'object' || holder.kind === 'version';
+}
+
+/** The verdict of `findUnreadable` on one record. The caller must check that it is still stored. */
+export async function recordFaultOf(probe: Probes, record: ObjectRecord): Promise<RecordFault | undefined> {
+  const faults = await probeBlobs(probe, record.blobs);
+  const ofSecret = await probe.secretFault(record);
+  if (faults.size === 0 && ofSecret === undefined) return undefined;
+  const extent = extentOf(
+    { record },
+    record.blobs.map((blob) => ofSecret ?? faults.get(blob)),
+  );
+  if (extent.state === 'unavailable' || extent.waiting_for !== undefined) return 'unavailable';
+  return extent.partly_readable ? 'partly-lost' : 'lost';
+}
+
 type Row = HolderPage['rows'][number];
 
 /** The rows whose KMS secret is missing, with the revision that was checked. */
@@ -117,7 +136,7 @@ function snapshotsOf(
 
 /** `faults` has an entry for each blob of the record. */
 function extentOf(
-  { record }: BlobHolder,
+  { record }: Pick<BlobHolder, 'record'>,
   faults: readonly (BlobFault | undefined)[],
 ): Pick<UnreadableObject, 'state' | 'size' | 'lost_bytes' | 'partly_readable' | 'waiting_for'> {
   const lost = record.blobs.filter(

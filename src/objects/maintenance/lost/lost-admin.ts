@@ -9,8 +9,10 @@ import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { Scheduler } from '../../../base/scheduler/scheduler.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
 import { TimeSlice } from '../../../base/platform/steps.ts';
+import { getOrCreate } from '../../../base/core/maps.ts';
+import { noteDiscards } from './discard-notes.ts';
 import { discardRecord } from './discard-record.ts';
-import { findUnreadable, type Finding, type Probes } from './find-unreadable.ts';
+import { findUnreadable, isVersion, type Finding, type Probes } from './find-unreadable.ts';
 
 /** A request that finds nothing ends after this time, and the caller continues with the next one. */
 const REQUEST_MS = 2_000;
@@ -54,11 +56,24 @@ export async function discardLost(
     logger.info('an operator discarded a lost object', object);
     return { ...object, outcome: 'discarded' };
   };
+  await noteVersions(
+    parts,
+    findings.filter(({ object }) => reasonToKeep(object, request) === undefined),
+  );
   const objects: Discarded[] = [];
   await inParallel(findings.entries(), async ([at, finding]) => {
     objects[at] = await discard(finding);
   });
   return { objects, next };
+}
+
+/** A version without an id has never been at another site. */
+async function noteVersions(parts: LostParts, findings: readonly Finding[]): Promise<void> {
+  const byBucket = new Map<string, string[]>();
+  for (const { holder } of findings)
+    if (isVersion(holder) && holder.record.versionId !== undefined)
+      getOrCreate(byBucket, holder.bucketId, () => []).push(holder.record.versionId);
+  await inParallel(byBucket, ([bucketId, versionIds]) => noteDiscards(parts, bucketId, versionIds));
 }
 
 /** Uses both clocks, because the monotonic one stops while a machine is suspended. */

@@ -1,14 +1,21 @@
 // Handles a bucket's versioning state. A versioned bucket never becomes unversioned again, and versioning
 // cannot be suspended while the bucket has Object Lock or a replication configuration.
 
+import { isVersionId } from '../../../base/core/ids.ts';
+import { OBJECT_KEY_BYTES_MAX } from '../../../base/core/limits.ts';
+import type { RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
 import {
   BUCKET_CREATED_HEADER,
   BUCKET_ID_HEADER,
+  BUCKET_LOSSES_HEADER,
+  DISCARD_SEPARATOR,
   FIRST_EPOCH,
   METADATA_EPOCH_HEADER,
+  VERSION_LOSS_HEADER,
 } from '../../../contracts/replica.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
+import { isSnapshotBucket } from '../../../contracts/snapshot-buckets.ts';
 import { authorizeCurrentBucket } from '../access/access.ts';
 import { changeBucket, onBucket } from '../bucket-settings.ts';
 import { untyped, type ServiceParts } from '../handler.ts';
@@ -36,16 +43,35 @@ export const versioningOperations = (parts: ServiceParts) => ({
   GetBucketVersioning: untyped<'GetBucketVersioning'>(async (request, call) => {
     const bucket = await authorizeCurrentBucket(parts, call, request, 's3:GetBucketVersioning');
     const { versioning, id, created } = bucket;
+    const losses = await lossHeadersOf(parts, bucket, request);
+    const epoch = [parts.sessions.metadataEpoch || FIRST_EPOCH, parts.losses.lastDiscardOf(id) ?? []];
     return {
       result: versioning === undefined ? {} : { Status: versioning },
       headers: {
         [BUCKET_ID_HEADER]: id,
         [BUCKET_CREATED_HEADER]: created,
-        [METADATA_EPOCH_HEADER]: parts.sessions.metadataEpoch || FIRST_EPOCH,
+        [METADATA_EPOCH_HEADER]: epoch.flat().join(DISCARD_SEPARATOR),
+        ...losses,
       },
     };
   }),
 });
+
+/** Only on request, because the answers involve other nodes. The count does not cover snapshots. */
+async function lossHeadersOf(
+  { losses }: ServiceParts,
+  bucket: BucketRecord,
+  { ReplicaLosses: asksForBucket, ReplicaLossOf: version }: RequestOf<'GetBucketVersioning'>,
+): Promise<Readonly<Record<string, string>>> {
+  if (isSnapshotBucket(bucket)) return {};
+  const ofBucket = asksForBucket === true ? { [BUCKET_LOSSES_HEADER]: await losses.ofBucket(bucket.id) } : {};
+  if (version === undefined) return ofBucket;
+  const [versionId, encodedKey = ''] = version.split('/');
+  const key = Buffer.from(encodedKey, 'base64url').toString();
+  if (!isVersionId(versionId) || key === '' || Buffer.byteLength(key) > OBJECT_KEY_BYTES_MAX)
+    throw invalidRequest('ReplicaLossOf needs a version id, a slash and a key in base64url.');
+  return { ...ofBucket, [VERSION_LOSS_HEADER]: await losses.ofVersion({ bucket, key }, versionId) };
+}
 
 function obstacleToSuspension({ settings, versioning }: BucketRecord): string | undefined {
   if (settings?.objectLock !== undefined) return LOCKED;

@@ -145,7 +145,14 @@ test('nodes that join during a search are asked for their shards', async () => {
   const blobs = { holderPage, changes: plane.blobs.changes, catchUp: () => plane.blobs.catchUp() };
   const metadata = { buckets, snapshots, members, blobs, viewedBucket: (name) => plane.viewedBucket(name) };
   const { admin, count } = startLostObjects(
-    { metadata, ring, layout: { config: { nodes: [] } }, objects: { shards }, maintenance: {} },
+    {
+      bus: { control: { subscribe: () => undefined } },
+      metadata,
+      ring,
+      layout: { config: { nodes: [] } },
+      objects: { shards },
+      maintenance: {},
+    },
     { clock: systemClock, random: systemRandom, logger: silentLogger },
   );
   count.stop();

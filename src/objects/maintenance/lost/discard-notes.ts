@@ -1,0 +1,74 @@
+// Remembers which versions of a bucket were discarded, so that other sites can tell them from those that a
+// client or a rule has removed on purpose.
+//
+// Invariants:
+//   1. The note is stored before the versions are removed.
+//   2. A discard is no change of history. It ends no session, and concerns no other bucket.
+//   3. Nothing is written below cluster version 6.
+
+import { hash } from 'node:crypto';
+import type { Random } from '../../../base/platform/random.ts';
+import { VERSION_6 } from '../../../contracts/cluster-version.ts';
+import { fields, flag, list, text } from '../../../contracts/stored-fields.ts';
+import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
+import { recordKind } from '../../../metadata/records/record-kind.ts';
+
+/** About 60 KiB. */
+export const NOTED_VERSIONS_MAX = 4_000;
+const ID_BYTES = 8;
+const HASH_LENGTH = 12;
+
+/** By bucket id. */
+export const DISCARDS = recordKind({
+  what: 'note of discards',
+  prefix: 'discards.',
+  fields: fields(
+    {
+      /** Differs after every discard. */
+      id: text,
+      /** Hashes of the version ids. */
+      versions: list(text),
+    },
+    {
+      /** There were too many, so any version may have been discarded. */
+      overflowed: flag,
+    },
+  ),
+  inBackups: true,
+  onDamage: 'keep-last',
+});
+
+type Metadata = Pick<MetadataPlane, 'records' | 'members'>;
+
+export async function noteDiscards(
+  { metadata, random }: { readonly metadata: Metadata; readonly random: Random },
+  bucketId: string,
+  versionIds: readonly string[],
+): Promise<void> {
+  if (metadata.members.clusterVersion < VERSION_6) return;
+  await metadata.records(DISCARDS).change(bucketId, (before) => {
+    const id = random.bytes(ID_BYTES).toString('hex');
+    const versions = [...new Set([...(before?.versions ?? []), ...versionIds.map(hashOf)])];
+    const isFull = before?.overflowed === true || versions.length > NOTED_VERSIONS_MAX;
+    return isFull ? { v: 1, id, versions: [], overflowed: true } : { v: 1, id, versions };
+  });
+}
+
+/** From the local view. Undefined if the bucket has had no discard. */
+export function lastDiscardOf(metadata: Pick<Metadata, 'records'>, bucketId: string): string | undefined {
+  return metadata.records(DISCARDS).get(bucketId)?.id;
+}
+
+/** From the local view. */
+export function mayBeDiscarded(
+  metadata: Pick<Metadata, 'records'>,
+  bucketId: string,
+  versionId: string,
+): boolean {
+  const note = metadata.records(DISCARDS).get(bucketId);
+  return note !== undefined && (note.overflowed === true || note.versions.includes(hashOf(versionId)));
+}
+
+function hashOf(versionId: string): string {
+  return hash('sha256', versionId).slice(0, HASH_LENGTH);
+}
