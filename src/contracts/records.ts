@@ -88,6 +88,8 @@ export interface CopyRecord {
   readonly etag?: string;
   /** An unfinished refill: the replica is to be sent even to the bucket that it came from. */
   readonly refill?: 'true';
+  /** The properties that the copy lacks because its store does not implement them, separated by commas. */
+  readonly unsupported?: string;
 }
 
 /**

@@ -6,6 +6,7 @@ import { encodeObject } from '../../src/metadata/records/record-codec.ts';
 import { objectSubject } from '../../src/metadata/subjects.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { createMetrics } from '../../src/base/platform/prometheus.ts';
+import { claimsOf } from '../../src/features/replication/claims.ts';
 import { Controls } from '../../src/features/replication/controls.ts';
 import { DestinationWatch } from '../../src/features/replication/destination-watch.ts';
 import { OpenUploads } from '../../src/features/replication/open-uploads.ts';
@@ -172,6 +173,17 @@ export class ReplicationBench {
 
   retry(request = {}) {
     return this.inTime(this.#node.versions.retry(request));
+  }
+
+  /** The keys whose current version lifecycle rules must leave alone. */
+  async claimedKeys(name) {
+    const { held, heldBuckets } = this.#store.metadata;
+    const parts = { sites: this.#sites(), controls: this.controls, clock: this.clock };
+    const isClaimed = await claimsOf(parts)(heldBuckets.get(name).record);
+    return [...held].flatMap(([place, { record }]) => {
+      const [bucketId, key] = place.split('\0');
+      return bucketId === `id-${name}` && isClaimed(key, record) ? key : [];
+    });
   }
 
   async metrics() {

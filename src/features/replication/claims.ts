@@ -2,7 +2,8 @@
 // from the records, whether or not it replicates.
 //
 // A version is claimed while it is pending or failed for a site that exists, and while its destination is
-// being verified. One that is left out on purpose is not.
+// being verified. One that is left out on purpose is not. A copy that lacks only what its store does not
+// implement counts as delivered.
 
 import type { Clock } from '../../base/platform/clock.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
@@ -38,7 +39,9 @@ export function claimsOf({
         const state = states.find((one) => one.rule === rule);
         // Access to a site may have been withdrawn by mistake, or its secret may be unreadable for now.
         if (route.kind === 'refused' && route.cause !== 'site-access') return false;
-        if (state !== undefined) return state.state !== 'excluded' || state.exclusion === 'no-access';
+        const isThere =
+          state === undefined || (state.state === 'excluded' && state.exclusion === 'not-implemented');
+        if (!isThere) return state.state !== 'excluded' || state.exclusion === 'no-access';
         return unfinishedAt(verifications, route.siteName, bucket.name).length > 0;
       });
     };

@@ -28,7 +28,7 @@ export class SiteResponseError extends PredastoreError {
   }
 }
 
-function isSiteResponse(error: unknown): error is SiteResponseError {
+export function isSiteResponse(error: unknown): error is SiteResponseError {
   return isPredastoreError(error) && 's3Code' in error;
 }
 

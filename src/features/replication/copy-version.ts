@@ -8,7 +8,10 @@
 //   4. Nothing is sent to a Predastore bucket without versioning, where it would replace a client's object.
 //   5. Verification of a completed copy never weakens its lock, and never undoes a later change there.
 //   6. A delete marker that a lifecycle rule may have written is not sent (objects/removal.ts).
+//   7. A verification records a missing version as pending before it sends it, so it need not await that.
+//   8. A copy may be complete without a property that its store does not implement, but never without a lock.
 
+import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import type { CopyRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { NULL_VERSION } from '../../base/core/ids.ts';
@@ -25,6 +28,7 @@ import {
 import type { ReviseOutcome, ReviseRequest } from '../../objects/object-store.ts';
 import { markerCause } from '../../objects/removal.ts';
 import { replicationRules } from '../../objects/replication-rules.ts';
+import { isSiteResponse } from './copy-failure.ts';
 import { ownerHeadersOf, digestsOf, headersOf, replicaHeadersOf, versionHeadersOf } from './copy-headers.ts';
 import { cameFrom, NO_BUCKET, NOT_VERSIONED } from './destination.ts';
 import {
@@ -40,17 +44,21 @@ import { travelsInParts } from './part-plan.ts';
 import type { SiteAnswer, SiteDone, SiteRefusal } from './remote-site.ts';
 import {
   hasExpired,
+  ignoredLocks,
+  locksInForce,
   outdatedProperties,
   propertiesToSend,
   unsentProperties,
   type OutdatedProperties,
 } from './outdated-properties.ts';
-import { sendChanges } from './send-changes.ts';
+import { sendChanges, type SentChanges } from './send-changes.ts';
 import { sendParts } from './send-parts.ts';
 import {
   copyAt,
   isDelivered,
   isRecordedAsComplete,
+  needsVerification,
+  UNKNOWN_ORIGIN,
   type AddressedVersion,
   type CopyParts,
   type VersionToCopy,
@@ -62,16 +70,22 @@ const NEEDS_UPGRADE: SiteRefusal = { kind: 'refused', status: 409, reason: 'Dest
 const LONGER_RETENTION: SiteRefusal = { kind: 'refused', status: 409, reason: 'DestinationRetainsLonger' };
 /** The empty name keeps nodes of earlier releases from sending the version when they verify copies. */
 const SUPERSEDED: CopyRecord = { state: 'SKIPPED', reason: 'Superseded', version: '' };
-const UNKNOWN_ORIGIN: CopyRecord = { state: 'SKIPPED', reason: 'UnknownOrigin' };
 const POSSIBLE_EXPIRY: CopyRecord = { state: 'SKIPPED', reason: 'PossibleExpiry' };
 
-/** `skipped`: nothing had to be sent, or nothing may be. */
+/** `skipped`: nothing had to be sent, or nothing may be. `postponed`: the version is pending. */
 export type CopyEnding =
   | { readonly kind: 'copied'; readonly bytes: number }
   | { readonly kind: 'failed'; readonly reason: string }
-  | { readonly kind: 'skipped' };
+  | { readonly kind: 'skipped' }
+  | { readonly kind: 'postponed' };
 
-type CopyName = Pick<CopyRecord, 'version' | 'etag'>;
+/** What a record keeps about a copy in every state. */
+type CopyName = Pick<CopyRecord, 'version' | 'etag' | 'unsupported'>;
+
+interface SentProperties {
+  readonly name: CopyName;
+  readonly refusal?: SiteRefusal;
+}
 
 /** Throws if the site cannot be reached. The version then keeps its state. */
 export async function copyVersion(
@@ -83,6 +97,17 @@ export async function copyVersion(
   if (version === undefined) return SKIPPED;
   // The version was read from the view, so its hold exists. The bucket's settings may be older than that.
   await parts.holds?.wait({ bucket: version.bucket.name, keys: [version.key] });
+  const ending = await endWithoutTransfer(parts, version).catch((error: unknown) =>
+    failAfterLastTry(parts, version, error),
+  );
+  return ending ?? createCopy(parts, version, signal);
+}
+
+/** Resolves with undefined if the bytes are to be sent. */
+async function endWithoutTransfer(
+  parts: CopyParts,
+  version: AddressedVersion,
+): Promise<CopyEnding | undefined> {
   const isOrigin = await isOriginOf(version);
   const isThere = isOrigin === 'yes' || (await hasCopy(parts, version));
   if (isThere === true) return updateCopy(parts, version, isOrigin !== 'no');
@@ -90,7 +115,19 @@ export async function copyVersion(
   // Only a disabled ACL was to be sent, which must not undo a deletion at the destination.
   if (isDelivered(version) && version.isVerified !== true)
     return skip(parts, version, completed(version, nameOf(version.copy)));
-  return (await withhold(parts, version, isOrigin === 'unknown')) ?? createCopy(parts, version, signal);
+  return withhold(parts, version, isOrigin === 'unknown');
+}
+
+/** An error that lasts for one version, while its bucket answers, must not keep a verification unfinished. */
+async function failAfterLastTry(
+  parts: CopyParts,
+  version: AddressedVersion,
+  error: unknown,
+): Promise<CopyEnding> {
+  const isLastTry = version.isLastTry === true || version.copy?.state === 'FAILED';
+  if (!isLastTry || !needsVerification(version) || !isSiteResponse(error)) throw error;
+  await parts.destinations.describe(version, 'new');
+  return fail(parts, version, { kind: 'refused', status: error.status, reason: error.s3Code });
 }
 
 /**
@@ -175,21 +212,33 @@ async function createCopy(
 ): Promise<CopyEnding> {
   const { record, destination } = version;
   // If the reply is lost, the next attempt finds the bytes, and must know that the ACL is still missing.
-  if (isRecordedAsComplete(version) || version.pendingWork === 'changes')
-    await recordCopy(parts, version, { ...nameOf(version.copy), state: 'PENDING' });
-  const answer = await withoutRefusedRetention(parts, version, (sent) => sendVersion(parts, sent, signal));
+  if (needsVerification(version) || version.pendingWork === 'changes')
+    await recordCopy(parts, version, pending(version));
+  if (version.isPostponed === true) return { kind: 'postponed' };
+  parts.onTransfer?.();
+  const answer = await withoutRefusedRetention(
+    parts,
+    version,
+    (sent) => sendVersion(parts, sent, signal),
+    (same) => same,
+  );
   if (answer === undefined) return gone(version);
   if (answer.kind === 'refused') return fail(parts, version, answer);
   const name = nameIn(answer, record);
   if (destination.store !== 'other' && name.version === '') return fail(parts, version, NOT_VERSIONED);
   // The copy may be from an earlier attempt whose reply was lost, and so lack the changes since then.
-  const changes = unsentProperties(record);
+  const changes = [...new Set([...unsentProperties(record), ...ignoredLocks(parts, version, name.version)])];
   // If a request below throws, the next attempt must find the copy and know that it is incomplete.
   if (changes.length > 0) await recordCopy(parts, version, { ...name, state: 'PENDING' });
-  const refusal = await sendProperties(parts, version, name, { names: changes, isVerification: false });
-  if (refusal !== undefined) return fail(parts, version, refusal, name);
-  await recordCopy(parts, version, completed(version, name));
+  const sent = await sendProperties(parts, version, name, { names: changes, isVerification: false });
+  if (sent.refusal !== undefined) return fail(parts, version, sent.refusal, name);
+  await recordCopy(parts, version, completed(version, sent.name));
   return { kind: 'copied', bytes: record.size };
+}
+
+function pending({ record, copy, isRecovered }: AddressedVersion): CopyRecord {
+  const asksOrigin = record.replication === 'REPLICA' && isRecovered === true;
+  return { ...nameOf(copy), state: 'PENDING', ...(asksOrigin && { reason: UNKNOWN_ORIGIN.reason }) };
 }
 
 /** A verification has judged the older versions of the key by this one, so it must look at them again. */
@@ -205,11 +254,10 @@ async function updateCopy(
   mayBeOrigin: boolean,
 ): Promise<CopyEnding> {
   const { record, rule, pendingWork, copy, isRefill } = version;
-  const name = nameOf(copy);
   if (hasUnsentChange(record, rule) && !takesReplicas(rule) && isRefill !== true)
-    return skip(parts, version, { ...name, ...REPLICA_CHANGE });
+    return skip(parts, version, { ...nameOf(copy), ...REPLICA_CHANGE });
   const outdated = outdatedProperties(parts, version, mayBeOrigin);
-  const refusal = await sendUnlessReplaced(parts, version, outdated);
+  const { name, refusal } = await sendUnlessReplaced(parts, version, outdated);
   const isDeletedThere = record.replication === 'REPLICA' && isRefill !== true && refusal?.status === 404;
   if (refusal !== undefined && !isDeletedThere) return fail(parts, version, refusal);
   if (!isRecordedAsComplete(version)) await recordCopy(parts, version, completed(version, name));
@@ -220,55 +268,78 @@ async function sendUnlessReplaced(
   parts: CopyParts,
   version: AddressedVersion,
   outdated: OutdatedProperties,
-): Promise<SiteRefusal | undefined> {
+): Promise<SentProperties> {
+  const name = nameOf(version.copy);
   const replaced = outdated.names.length === 0 || (await isReplaced(version));
-  if (replaced !== false) return replaced === true ? undefined : replaced;
-  const refusal = await sendProperties(parts, version, nameOf(version.copy), outdated);
-  if (refusal !== undefined || !outdated.names.includes('retention')) return refusal;
-  return (await keepsLongerRetention(parts, version)) ? LONGER_RETENTION : undefined;
+  if (replaced !== false) return replaced === true ? { name } : { name, refusal: replaced };
+  const sent = await sendProperties(parts, version, name, outdated);
+  if (sent.refusal !== undefined || !outdated.names.includes('retention')) return sent;
+  return (await keepsLongerRetention(parts, version)) ? { name, refusal: LONGER_RETENTION } : sent;
 }
 
 function completed({ bucket, record }: AddressedVersion, name: CopyName): CopyRecord {
   return { ...name, state: 'COMPLETED', ...(hasDisabledAcl(bucket, record) && { reason: ACL_DISABLED }) };
 }
 
+/** The result names the copy as it is afterwards. */
 async function sendProperties(
   parts: CopyParts,
   version: AddressedVersion,
   name: CopyName,
+  outdated: OutdatedProperties,
+): Promise<SentProperties> {
+  const { refusal, unsupported } = await sendToCopy(parts, version, name, outdated);
+  if (refusal !== undefined) return { name, refusal };
+  const { unsupported: before, ...rest } = name;
+  const unchanged = (before?.split(',') ?? []).filter((one) => !outdated.names.some((sent) => sent === one));
+  const lacking = [...unchanged, ...unsupported].sort().join();
+  return { name: lacking === '' ? rest : { ...rest, unsupported: lacking } };
+}
+
+async function sendToCopy(
+  parts: CopyParts,
+  version: AddressedVersion,
+  name: CopyName,
   { names: properties, isVerification }: OutdatedProperties,
-): Promise<SiteRefusal | undefined> {
+): Promise<SentChanges> {
   const { remote: to, bucket, key, rule } = version;
   const keepsAcl = rule.Destination.AccessControlTranslation === undefined;
   const names = properties.filter((property) => property !== 'acl' || keepsAcl);
   const versionId = name.version === '' ? undefined : (name.version ?? version.record.versionId);
-  const target = { to, key, versionId, bucketOwner: bucket.account, mayShorten: !isVerification };
-  const refusal = await withoutRefusedRetention(parts, version, (accepted) => {
+  // A node of an earlier release would take a copy without some of its properties for a complete one.
+  const mayExclude = parts.metadata.members.clusterVersion >= VERSION_6;
+  const required = mayExclude ? locksInForce(parts, version.record) : names;
+  const target = { to, key, versionId, bucketOwner: bucket.account, mayShorten: !isVerification, required };
+  const send = (accepted: AddressedVersion): Promise<SentChanges> => {
     // An empty retention would remove the one that the destination has.
     const isLeftOut = accepted.record.retention !== version.record.retention;
     const sent = names.filter((property) => property !== 'retention' || !isLeftOut);
     return sendChanges({ ...target, record: propertiesToSend(accepted, isVerification) }, sent);
-  });
+  };
+  const sent = await withoutRefusedRetention(parts, version, send, ({ refusal }) => refusal);
   // Not every operation finds a null version by its internal id.
-  const isNull = refusal?.status === 404 && versionId !== NULL_VERSION && (await isNullVersionThere(version));
-  if (isNull !== true) return isNull === false ? refusal : isNull;
-  return sendProperties(parts, version, { version: NULL_VERSION }, { names, isVerification });
+  const isNull =
+    sent.refusal?.status === 404 && versionId !== NULL_VERSION && (await isNullVersionThere(version));
+  if (isNull !== true) return isNull === false ? sent : { ...sent, refusal: isNull };
+  return sendToCopy(parts, version, { version: NULL_VERSION }, { names, isVerification });
 }
 
 /**
  * S3 refuses a retention date in the past. Predastore accepts one for a replica; other stores get the version
  * without it.
  */
-async function withoutRefusedRetention<Answer extends SiteAnswer | undefined>(
+async function withoutRefusedRetention<Result>(
   parts: CopyParts,
   version: AddressedVersion,
-  send: (version: AddressedVersion) => Promise<Answer>,
-): Promise<Answer> {
+  send: (version: AddressedVersion) => Promise<Result>,
+  answerIn: (result: Result) => SiteAnswer | undefined,
+): Promise<Result> {
   const { retention: _expired, ...record } = version.record;
   if (version.destination.store === 'predastore' || !hasExpired(parts, version.record)) {
-    const answer = await send(version);
+    const result = await send(version);
+    const answer = answerIn(result);
     if (answer?.kind !== 'refused' || answer.status !== 400 || !hasExpired(parts, version.record))
-      return answer;
+      return result;
   }
   return send({ ...version, record });
 }
@@ -284,8 +355,12 @@ function nameIn({ headers, text }: SiteDone, { versionId, etag }: VersionToCopy[
 }
 
 function nameOf(copy: CopyRecord | undefined): CopyName {
-  const { version, etag } = copy ?? {};
-  return { ...(version !== undefined && { version }), ...(etag !== undefined && { etag }) };
+  const { version, etag, unsupported } = copy ?? {};
+  return {
+    ...(version !== undefined && { version }),
+    ...(etag !== undefined && { etag }),
+    ...(unsupported !== undefined && { unsupported }),
+  };
 }
 
 async function fail(

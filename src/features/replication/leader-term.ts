@@ -27,11 +27,6 @@ import type { VersionReader } from './version-reader.ts';
 
 /** A full scan repairs whatever the change feed may have missed. */
 const FULL_SCAN_INTERVAL_MS = 3_600_000;
-/**
- * Finds the records with pending work without decoding the others. Inside a JSON string these quotes would be
- * escaped.
- */
-const PENDING_MARKS = ['":"PENDING"', '"state":"CHANGED"', '"replication":"REPLICA"'];
 const HELD =
   'a recovery may have brought back a removed rule; review "predastore recovery status", then run "predastore replication resume"';
 
@@ -382,10 +377,9 @@ export class LeaderTerm {
       const bucket = this.#buckets.get(name.bucketId)?.record;
       if (bucket === undefined) continue;
       this.inventory.invalidate(bucket.id, name.key, message.sequence);
-      const { buffer, byteOffset, byteLength } = message.payload;
-      const text = Buffer.from(buffer, byteOffset, byteLength);
-      if (!PENDING_MARKS.some((mark) => text.includes(mark))) continue;
-      const version = { key: name.key.toString('utf8'), record: decodeSummary(text) };
+      const isRemoval = message.payload.length === 0;
+      if (isRemoval) continue;
+      const version = { key: name.key.toString('utf8'), record: decodeSummary(message.payload) };
       for (const replicator of this.#active()) replicator.notify(bucket, version);
     }
   }

@@ -25,9 +25,10 @@ export function outdatedProperties(
   const isVerification = isRecordedAsComplete(version) || isUntouchedOrigin;
   const isRefillOfOrigin = isRefill === true && cameFrom(record, destination) !== 'no';
   const verified = isVerification || isRefillOfOrigin ? verifiedProperties(parts, version) : [];
-  const names = [
-    ...new Set([...(isVerification ? [] : changedProperties(version, mayBeOrigin)), ...verified]),
-  ];
+  const changed = isVerification
+    ? []
+    : [...changedProperties(version, mayBeOrigin), ...ignoredLocks(parts, version)];
+  const names = [...new Set([...changed, ...verified])];
   // The settings of this bucket must not change the ACL of the original.
   const omitsAcl = (mayBeOrigin || isRefillOfOrigin) && hasDisabledAcl(bucket, record);
   return { names: omitsAcl ? names.filter((name) => name !== 'acl') : names, isVerification };
@@ -54,13 +55,32 @@ function verifiedProperties(
 ): readonly RevisedProperty[] {
   const sendsChanges = record.replication !== 'REPLICA' || isRefill === true || takesReplicas(rule);
   if (!sendsChanges || destination.store !== 'predastore') return [];
-  const locks: RevisedProperty[] = [];
-  if (record.legalHold === 'ON') locks.push('legalHold');
-  if (record.retention !== undefined && !hasExpired(parts, record)) locks.push('retention');
+  const locks = locksInForce(parts, record);
   // What came with the bytes may be a change that the restored origin has lost.
   const withBytes = isRefill === true && record.deleteMarker !== true ? ['tags', ...locks] : [];
   const wanted = [...unsentProperties(record), ...withBytes];
   return (['tags', 'acl', ...locks] as const).filter((name) => wanted.includes(name));
+}
+
+export function locksInForce(parts: Pick<CopyParts, 'clock'>, record: Version): readonly RevisedProperty[] {
+  const locks: RevisedProperty[] = [];
+  if (record.legalHold === 'ON') locks.push('legalHold');
+  if (record.retention !== undefined && !hasExpired(parts, record)) locks.push('retention');
+  return locks;
+}
+
+/**
+ * Object Lock needs versioning, so a store without it has ignored the locks that came with the bytes. They
+ * are sent in requests of their own, which it has to answer.
+ */
+export function ignoredLocks(
+  parts: Pick<CopyParts, 'clock'>,
+  { destination, record, copy }: AddressedVersion,
+  copyId = copy?.version,
+): readonly RevisedProperty[] {
+  const hasNoVersions =
+    destination.store === 'other' && (destination.isUnversioned === true || copyId === '');
+  return hasNoVersions ? locksInForce(parts, record) : [];
 }
 
 function revisedProperties({ revised = {} }: Version): readonly RevisedProperty[] {

@@ -3,6 +3,8 @@
 //
 // A failure that a group of versions shares (a disabled KMS key, bad credentials) opens a circuit breaker for
 // that group. One version at a time is tried as a probe, and the first success releases all others.
+//
+// A transfer that fails delays only transfers. A verification still asks the destination for those versions.
 
 import { versionName } from '../../metadata/subjects.ts';
 import type { Timer } from '../../base/platform/clock.ts';
@@ -19,6 +21,8 @@ const VERSION_RETRY_MAX_MS = 300_000;
 /** A scan of the bucket finds the versions and keys beyond these limits. */
 const VERSIONS_MAX = 10_000;
 const KEYS_PER_GROUP_MAX = 100;
+/** With these delays, the tries of a verification take five to fifteen minutes. */
+const VERIFICATION_TRIES_MAX = 10;
 /** Some of the keys may have nothing left to send. */
 const PROBES_PER_TICK = 4;
 /**
@@ -29,18 +33,24 @@ const FORGET_AFTER_MS = 120_000;
 
 export type ScheduledVersion = Pick<VersionToCopy, 'bucket' | 'key' | 'record' | 'rule'>;
 
+export type ScheduledFailure = CopyFailure & Pick<Entry, 'isTransfer'>;
+
 interface Entry {
   readonly bucketId: string;
-  /** The keys to queue again, in the order in which they serve as probes. */
-  readonly keys: Set<string>;
+  /** The keys to queue again, in the order in which they serve as probes, and whether to verify each. */
+  readonly keys: Map<string, boolean>;
   /** The first of the keys that did not fit into `keys`. A scan from there finds the others. */
   firstOverflow: string | undefined;
-  verify: boolean;
+  verifiesOverflow: boolean;
+  /** The last failure was that of a transfer, so the destination does say which versions it has. */
+  isTransfer: boolean;
   reason: string;
   failures: number;
   dueMs: number;
   isProbing: boolean;
 }
+
+type Cause = Pick<Entry, 'reason' | 'isTransfer'>;
 
 export interface RetryScheduleParts extends Pick<Runtime, 'clock' | 'random'> {
   readonly requeue: (entry: QueuedKey) => void;
@@ -60,7 +70,7 @@ export class RetrySchedule {
 
   /** Whether the verification of a key is still to be retried. */
   get isVerifying(): boolean {
-    return this.#entries().some((entry) => entry.verify && isWaiting(entry));
+    return this.#entries().some(awaitsVerification);
   }
 
   /** The reason of one failure that keeps versions waiting. */
@@ -76,10 +86,18 @@ export class RetrySchedule {
   defers(version: ScheduledVersion, verify: boolean): boolean {
     if (this.#groups.size + this.#versions.size === 0) return false;
     const nowMs = this.#parts.clock.monotonicMs();
-    const entries = [this.#groups.get(groupName(version)), this.#versions.get(versionEntryName(version))];
-    const entry = entries.find((found) => found !== undefined && nowMs < found.dueMs);
+    const entry = this.#entriesOf(version).find(
+      ({ dueMs, isTransfer }) => nowMs < dueMs && !(verify && isTransfer),
+    );
     if (entry !== undefined) remember(entry, version.key, verify);
     return entry !== undefined;
+  }
+
+  /** Whether a verification has asked for the version often enough. */
+  isLastTry(version: ScheduledVersion): boolean {
+    return this.#entriesOf(version).some(
+      ({ isTransfer, failures }) => !isTransfer && failures + 1 >= VERIFICATION_TRIES_MAX,
+    );
   }
 
   /**
@@ -113,24 +131,28 @@ export class RetrySchedule {
   }
 
   /** Returns true for the first failure of the version or its group, unless the schedule is full. */
-  failed(version: ScheduledVersion, verify: boolean, { scope, reason }: CopyFailure): boolean {
+  failed(version: ScheduledVersion, verify: boolean, failure: ScheduledFailure): boolean {
+    const { scope, reason, isTransfer } = failure;
     const failed = { bucketId: version.bucket.id, key: version.key, verify };
     if (scope !== 'group') {
       this.abandoned(version);
-      return this.#addVersion(versionEntryName(version), failed, reason);
+      return this.#addVersion(versionEntryName(version), failed, failure);
     }
     const known = this.#groups.get(groupName(version));
     const group = known ?? newEntry(failed.bucketId);
     this.#groups.set(groupName(version), group);
     remember(group, failed.key, verify);
     // Attempts that were already running when the group failed do not lengthen its delay.
-    if (known === undefined || known.isProbing) this.#postpone(group, reason, GROUP_RETRY_MAX_MS);
+    if (known === undefined || known.isProbing)
+      this.#postpone(group, { reason, isTransfer }, GROUP_RETRY_MAX_MS);
+    group.isTransfer &&= isTransfer;
+    if (group.isTransfer && awaitsVerification(group)) this.#release(group, 'now');
     return known === undefined;
   }
 
   /** A key failed outside the copy of a version, for example because its records could not be read. */
   keyFailed(entry: QueuedKey, reason: string): void {
-    this.#addVersion(`${entry.bucketId} ${entry.key}`, entry, reason);
+    this.#addVersion(`${entry.bucketId} ${entry.key}`, entry, { reason, isTransfer: false });
   }
 
   /** Queues everything of a bucket again at once. */
@@ -147,7 +169,7 @@ export class RetrySchedule {
     this.#timer?.cancel();
   }
 
-  #addVersion(name: string, { bucketId, key, verify }: Omit<QueuedKey, 'origin'>, reason: string): boolean {
+  #addVersion(name: string, { bucketId, key, verify }: Omit<QueuedKey, 'origin'>, failure: Cause): boolean {
     const known = this.#versions.get(name);
     if (known === undefined && this.#versions.size >= VERSIONS_MAX) {
       this.#parts.rescan(bucketId, { verify }, 'later');
@@ -156,13 +178,14 @@ export class RetrySchedule {
     const entry = known ?? newEntry(bucketId);
     this.#versions.set(name, entry);
     remember(entry, key, verify);
-    this.#postpone(entry, reason, VERSION_RETRY_MAX_MS);
+    this.#postpone(entry, failure, VERSION_RETRY_MAX_MS);
     return known === undefined;
   }
 
-  #postpone(entry: Entry, reason: string, delayMaxMs: number): void {
+  #postpone(entry: Entry, { reason, isTransfer }: Cause, delayMaxMs: number): void {
     const { clock, random } = this.#parts;
     entry.reason = reason;
+    entry.isTransfer = isTransfer;
     entry.isProbing = false;
     entry.dueMs = clock.monotonicMs() + TICK_MS + backoffMs(random, entry.failures, TICK_MS, delayMaxMs);
     entry.failures += 1;
@@ -185,23 +208,27 @@ export class RetrySchedule {
 
   /** Queues all keys of the entry, and requests a scan for those that did not fit. */
   #release(entry: Entry, when: 'now' | 'later'): void {
-    const { bucketId, verify, firstOverflow } = entry;
+    const { bucketId, verifiesOverflow: verify, firstOverflow } = entry;
     if (firstOverflow !== undefined) {
-      entry.keys.add(firstOverflow);
+      entry.keys.set(firstOverflow, verify || entry.keys.get(firstOverflow) === true);
       entry.firstOverflow = undefined;
+      entry.verifiesOverflow = false;
       this.#parts.rescan(bucketId, { verify, after: firstOverflow }, when);
     }
     this.#requeue(entry, Infinity);
   }
 
   #requeue(entry: Entry, keysMax: number): void {
-    const { bucketId, keys, verify } = entry;
-    for (const key of [...keys].slice(0, keysMax)) {
+    const { bucketId, keys } = entry;
+    for (const [key, verify] of [...keys].slice(0, keysMax)) {
       keys.delete(key);
       this.#parts.requeue({ bucketId, key, origin: 'scan', verify });
     }
-    // A key that still needs its verification says so when it fails again.
-    if (!isWaiting(entry)) entry.verify = false;
+  }
+
+  #entriesOf(version: ScheduledVersion): readonly Entry[] {
+    const entries = [this.#groups.get(groupName(version)), this.#versions.get(versionEntryName(version))];
+    return entries.filter((entry) => entry !== undefined);
   }
 
   #entries(): readonly Entry[] {
@@ -212,19 +239,28 @@ export class RetrySchedule {
 function newEntry(bucketId: string): Entry {
   const unset = {
     firstOverflow: undefined,
-    verify: false,
+    verifiesOverflow: false,
+    isTransfer: false,
     reason: '',
     failures: 0,
     dueMs: 0,
     isProbing: false,
   };
-  return { bucketId, keys: new Set(), ...unset };
+  return { bucketId, keys: new Map(), ...unset };
 }
 
 function remember(entry: Entry, key: string, verify: boolean): void {
-  entry.verify ||= verify;
-  if (entry.keys.size < KEYS_PER_GROUP_MAX) entry.keys.add(key);
-  else if (!entry.keys.has(key)) entry.firstOverflow = earlierKey(entry.firstOverflow ?? key, key);
+  const { keys } = entry;
+  if (keys.size < KEYS_PER_GROUP_MAX || keys.has(key)) {
+    keys.set(key, verify || keys.get(key) === true);
+    return;
+  }
+  entry.firstOverflow = earlierKey(entry.firstOverflow ?? key, key);
+  entry.verifiesOverflow ||= verify;
+}
+
+function awaitsVerification({ keys, verifiesOverflow }: Entry): boolean {
+  return verifiesOverflow || [...keys.values()].includes(true);
 }
 
 function isWaiting({ keys, firstOverflow }: Entry): boolean {

@@ -19,30 +19,44 @@ export interface ChangedVersion {
   readonly bucketOwner: string;
   /** Whether the change may shorten or remove a GOVERNANCE retention at the destination. */
   readonly mayShorten: boolean;
+  /** For these properties, a store that does not implement them has refused the version. */
+  readonly required: readonly RevisedProperty[];
 }
 
 type Request = Parameters<RemoteBucket['send']>[0];
 type Change = Pick<Request, 'method' | 'query' | 'headers'> & { readonly text?: string };
 
-/** Resolves with the first refusal, if any. A refused change does not keep the others from being sent. */
+export interface SentChanges {
+  /** The first refusal, if any. */
+  readonly refusal?: SiteRefusal;
+  /** The properties that the store does not implement. */
+  readonly unsupported: readonly RevisedProperty[];
+}
+
+/** A refused change does not keep the others from being sent. */
 export async function sendChanges(
   version: ChangedVersion,
   names: readonly RevisedProperty[],
-): Promise<SiteRefusal | undefined> {
+): Promise<SentChanges> {
   let refusal: SiteRefusal | undefined;
+  const unsupported: RevisedProperty[] = [];
   for (const name of names) {
     const change = changeOf(version, name);
     // An original ACL gets the time of the version, so that it cannot replace a later one.
     const answer = await send(version, change, version.record.revised?.[name] ?? version.record.modified);
-    if (answer.kind === 'done') continue;
-    // A bucket with BucketOwnerEnforced has no ACLs. AWS also replicates to it without them.
-    const hasNoAcls = answer.reason === 'AccessControlListNotSupported';
-    const isPrivateAnyway =
-      name === 'acl' && version.record.acl === undefined && answer.status === NOT_IMPLEMENTED;
-    if (answer.status === 404) return answer;
-    if (!hasNoAcls && !isPrivateAnyway) refusal ??= answer;
+    if (answer.kind === 'done' || isNeedless(change, answer)) continue;
+    if (answer.status === 404) return { refusal: answer, unsupported };
+    if (answer.status === NOT_IMPLEMENTED && !version.required.includes(name)) unsupported.push(name);
+    else refusal ??= answer;
   }
-  return refusal;
+  return { ...(refusal && { refusal }), unsupported };
+}
+
+function isNeedless({ headers }: Change, { status, reason }: SiteRefusal): boolean {
+  // A bucket with BucketOwnerEnforced has no ACLs. AWS also replicates to it without them.
+  const hasNoAcls = reason === 'AccessControlListNotSupported';
+  const isPrivateAnyway = headers?.['x-amz-acl'] === 'private' && status === NOT_IMPLEMENTED;
+  return hasNoAcls || isPrivateAnyway;
 }
 
 function send(

@@ -5,7 +5,7 @@
 // the next key.
 
 import type { BucketRecord } from '../../contracts/records.ts';
-import { messageOf } from '../../base/core/errors.ts';
+import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { ListedVersion } from '../../metadata/view/version-listing.ts';
 import { NO_COPIES, pendingFor, takesReplicas, withDeliveredCopies } from '../../objects/copy-state.ts';
 import { versionsOfKey } from '../../objects/read/find-record.ts';
@@ -18,7 +18,7 @@ import { isConnectionFailure, SourceMonitor, type CopyFailure } from './copy-fai
 import { copyVersion, type CopyEnding } from './copy-version.ts';
 import { NO_BUCKET } from './destination.ts';
 import { travelsInParts } from './part-plan.ts';
-import { RetrySchedule, type ScheduledVersion } from './retry-schedule.ts';
+import { RetrySchedule, type ScheduledFailure, type ScheduledVersion } from './retry-schedule.ts';
 import { SiteScans, type ScanScope } from './site-scans.ts';
 import type { ReplicationSites } from './sites/replication-sites.ts';
 import type { ScanOptions, VersionReader } from './version-reader.ts';
@@ -216,12 +216,10 @@ export class SiteReplicator {
     for (const version of await this.#versionsToCopy(entry)) {
       await this.#parts.bandwidth.begin(this.#signal);
       if (this.#signal.aborted) break;
-      if (incomplete.has(version.to) && !(await this.#acceptsAnyOrder(version))) {
-        if (needsVerification(version)) this.#retries.keyFailed(entry, 'an older version must be sent first');
-        continue;
-      }
+      const isPostponed = incomplete.has(version.to) && !(await this.#acceptsAnyOrder(version));
+      if (isPostponed && !needsVerification(version)) continue;
       const wasBucketMissing = missing.has(version.to);
-      const outcome = await this.#copyIfDue(sizeClass, entry, { ...version, wasBucketMissing });
+      const outcome = await this.#copyIfDue(sizeClass, entry, { ...version, wasBucketMissing, isPostponed });
       if (outcome === 'deferred') incomplete.add(version.to);
       else if (outcome === 'no-bucket') missing.add(version.to);
       else if (outcome !== 'done') return outcome === 'moved';
@@ -276,27 +274,41 @@ export class SiteReplicator {
 
   async #attempt(version: VersionToCopy): Promise<Outcome> {
     const source = new SourceMonitor(this.#parts.objects);
-    this.#retries.begin(version);
+    const transfer = { hasBegun: false };
+    const onTransfer = (): void => {
+      transfer.hasBegun = true;
+    };
+    const parts = { ...this.#parts, objects: source.objects, onTransfer };
+    // Only a verification gets here while transfers are deferred. It says nothing about whether they work.
+    const onlyAsks = this.#retries.defers(version, false);
+    const isPostponed = onlyAsks || version.isPostponed === true;
+    const isLastTry = this.#retries.isLastTry(version);
+    if (!onlyAsks) this.#retries.begin(version);
     try {
-      const ending = await copyVersion({ ...this.#parts, objects: source.objects }, version, this.#signal);
+      const ending = await copyVersion(parts, { ...version, isPostponed, isLastTry }, this.#signal);
+      if (!onlyAsks) this.#retries.succeeded(version, ending.kind === 'copied' || ending.kind === 'failed');
       this.#record(version, ending);
-      return ending.kind === 'failed' && ending.reason === NO_BUCKET.reason ? 'no-bucket' : 'done';
+      return outcomeOf(ending);
     } catch (error) {
-      if (this.#signal.aborted) return 'deferred';
-      const failure = source.classify(error);
-      if (failure.scope === 'site' && !(await this.#answersAfterAll(version))) {
-        this.#retries.abandoned(version);
-        this.#beginOutage(failure);
-        return 'unreachable';
-      }
-      if (this.#retries.failed(version, needsVerification(version), failure))
-        this.#warn('a version cannot be replicated now and will be retried', version, failure.reason);
-      return 'deferred';
+      // During the transfer the record keeps the version pending, unless it was deleted meanwhile.
+      const isTransfer = transfer.hasBegun && errorCodeOf(error) !== 'metadata-unavailable';
+      return this.#defer(version, { ...source.classify(error), isTransfer });
     }
   }
 
+  async #defer(version: VersionToCopy, failure: ScheduledFailure): Promise<Outcome> {
+    if (this.#signal.aborted) return 'deferred';
+    if (failure.scope === 'site' && !(await this.#answersAfterAll(version))) {
+      this.#retries.abandoned(version);
+      this.#beginOutage(failure);
+      return 'unreachable';
+    }
+    if (this.#retries.failed(version, needsVerification(version) && !failure.isTransfer, failure))
+      this.#warn('a version cannot be replicated now and will be retried', version, failure.reason);
+    return 'deferred';
+  }
+
   #record(version: VersionToCopy, ending: CopyEnding): void {
-    this.#retries.succeeded(version, ending.kind !== 'skipped');
     this.#endOutage();
     this.#parts.onResult(ending);
     if (ending.kind === 'copied') this.#refusal = undefined;
@@ -340,4 +352,9 @@ export class SiteReplicator {
       'reason',
     ]);
   }
+}
+
+function outcomeOf(ending: CopyEnding): Outcome {
+  if (ending.kind === 'postponed') return 'deferred';
+  return ending.kind === 'failed' && ending.reason === NO_BUCKET.reason ? 'no-bucket' : 'done';
 }

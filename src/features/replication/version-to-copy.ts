@@ -13,9 +13,14 @@ import type { RemoteBucket, RemoteSite } from './remote-site.ts';
 import type { BandwidthLimit } from './bandwidth-limit.ts';
 import type { TransferGate } from './transfer-gate.ts';
 
+/** As the reason of a pending copy: the destination must be asked even if it is the origin. */
+export const UNKNOWN_ORIGIN = { state: 'SKIPPED', reason: 'UnknownOrigin' } as const;
+
 export interface CopyParts {
   readonly objects: Pick<ObjectStore, 'get' | 'head' | 'revise'>;
-  readonly metadata: Pick<MetadataStore, 'versions'>;
+  readonly metadata: Pick<MetadataStore, 'versions'> & {
+    readonly members: Pick<MetadataStore['members'], 'clusterVersion'>;
+  };
   /** Absent: no node has read leases. */
   readonly holds?: Pick<ChangeHolds, 'wait'>;
   readonly newRequestId: () => string;
@@ -27,6 +32,8 @@ export interface CopyParts {
   readonly gate: TransferGate;
   readonly bandwidth: BandwidthLimit;
   readonly clock: Clock;
+  /** Called when the destination is known to lack the version, and the record says that it is to be sent. */
+  readonly onTransfer?: () => void;
 }
 
 export interface VersionToCopy extends ObjectLocator {
@@ -49,6 +56,10 @@ export interface VersionToCopy extends ObjectLocator {
   readonly isRecovered?: boolean;
   /** The bucket was missing for an older version of the key a moment ago. */
   readonly wasBucketMissing?: boolean;
+  /** The transfer has to wait. If the destination lacks the version, it is only recorded as pending. */
+  readonly isPostponed?: boolean;
+  /** A verification has asked for the version so often that another error of the destination fails it. */
+  readonly isLastTry?: boolean;
   /** The rule that replicates the version to this destination. */
   readonly rule: ReplicationRule;
   /** Name of the destination bucket. */
@@ -80,14 +91,18 @@ export function isDelivered({ record, rule }: Pick<VersionToCopy, 'record' | 'ru
 
 /**
  * A version that is recorded as pending is retried anyway. It must not keep the verification of its site
- * unfinished, because that holds back lifecycle rules.
+ * unfinished, because that holds back the lifecycle rules for all other versions. The record of a replica
+ * must first say what the verification has asked for: a refill, or a question to its origin.
  */
 export function needsVerification(
-  version: Pick<VersionToCopy, 'record' | 'rule' | 'pendingWork' | 'isVerified'>,
+  version: Pick<VersionToCopy, 'record' | 'rule' | 'pendingWork' | 'isVerified' | 'isRefill' | 'isRecovered'>,
 ): boolean {
-  const { isVerified, pendingWork, record } = version;
-  const isPending = pendingWork !== undefined && record.replication !== 'REPLICA' && !isDelivered(version);
-  return isVerified === true && !isPending;
+  const { isVerified, isRefill, isRecovered, pendingWork, record, rule } = version;
+  if (isVerified !== true) return false;
+  if (pendingWork === undefined || isDelivered(version)) return true;
+  const { refill, reason } = record.copies?.[rule.Destination.Bucket] ?? {};
+  if (record.replication !== 'REPLICA' || refill !== undefined) return false;
+  return isRefill === true || (isRecovered === true && reason !== UNKNOWN_ORIGIN.reason);
 }
 
 /** True only during a verification, because nothing else looks at such a version. */

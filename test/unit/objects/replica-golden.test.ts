@@ -1,8 +1,9 @@
 // The golden samples of replication: a replica whose sender chose its time without the right to replicate,
-// and a delete marker of each cause.
+// a copy without some of its properties, and a delete marker of each cause.
 
 import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
+import { statesOf } from '../../../src/features/replication/status/version-state.ts';
 import { decodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { ageStartMs } from '../../../src/objects/expiry.ts';
 import { markerCause } from '../../../src/objects/removal.ts';
@@ -12,6 +13,15 @@ const sample = (name) => decodeObject(readFileSync(`test/golden/replicas/${name}
 
 test('the age of a stored replica counts from its arrival', () => {
   expect(new Date(ageStartMs(sample('arrived'))).toISOString()).toBe('2026-01-02T03:04:05.678Z');
+});
+
+test('a stored copy names the properties that its store does not implement', () => {
+  const Rules = [{ Status: 'Enabled', Destination: { Bucket: 'arn:aws:s3:far::photos' } }];
+  const bucket = someBucket('photos', { settings: { replication: { Role: '', Rules } } });
+  const sites = { route: () => ({ kind: 'allowed', siteName: 'far', bucket: 'photos' }) };
+  expect(statesOf(sites, bucket, { key: 'k', record: sample('unsupported') })).toMatchObject([
+    { exclusion: 'not-implemented', reason: expect.stringMatching(/: acl,tags$/) },
+  ]);
 });
 
 test.each([

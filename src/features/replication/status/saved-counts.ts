@@ -7,7 +7,7 @@ import { mergeCounts, type Counts, type SiteCounts } from './counts.ts';
 const KEY = 'replication-status';
 const VERSION = 1;
 /** A value has at most 4 KiB. The counts of further sites are added up under the empty name. */
-const SITES_MAX = 7;
+const SITES_MAX = 6;
 
 export class SavedCounts {
   readonly #values: Pick<KvBucket, 'read' | 'write'>;

@@ -25,6 +25,7 @@ export const EXCLUSIONS = {
     'the destination lacks the replica, but may be its origin and have deleted it; verify --refill sends it',
   'replica-change':
     'a client has changed the tags, ACL or lock of the replica; the rule needs ReplicaModifications',
+  'not-implemented': 'the destination has the bytes, but does not implement these properties',
   'possible-expiry':
     'a lifecycle rule may have written the delete marker under release 0.7.0 or earlier; if a client did, delete the key again',
 } as const;
@@ -104,7 +105,14 @@ function settled(
   // A record of an earlier release does not name its only destination.
   const state = copy?.state ?? (chosen.length === 1 ? unnamedState(record) : undefined);
   if (state === 'FAILED') return failed(record, copy?.reason);
-  return state !== undefined || record.replication === 'REPLICA' ? undefined : excluded('existing-object');
+  return state !== undefined || record.replication === 'REPLICA'
+    ? delivered(copy)
+    : excluded('existing-object');
+}
+
+function delivered(copy: CopyRecord | undefined): Verdict | undefined {
+  if (copy?.unsupported === undefined) return undefined;
+  return excluded('not-implemented', `${EXCLUSIONS['not-implemented']}: ${copy.unsupported}`);
 }
 
 function skipped({ reason }: CopyRecord): Verdict {

@@ -24,6 +24,8 @@ export class ArrivalStore {
   hasVersions;
   /** Called after each new version. */
   afterWrite = () => {};
+  /** The subresources, such as `acl`, whose changes it answers with 501. */
+  unimplemented;
   #clock;
   /** Undefined while there is no bucket. */
   #createdMs;
@@ -31,7 +33,8 @@ export class ArrivalStore {
   #versions = [];
   #ids = 0;
 
-  constructor(clock, { hasVersions }) {
+  constructor(clock, { hasVersions, unimplemented }) {
+    this.unimplemented = unimplemented;
     this.#clock = clock;
     this.hasVersions = hasVersions;
   }
@@ -125,6 +128,7 @@ export class ArrivalStore {
   }
 
   #change(version, { method, query, headers, text = '' }) {
+    if (this.unimplemented.some((name) => name in query)) return errorReply(501, 'NotImplemented');
     if ('tagging' in query) version.tags = textIn(text, 'Value') ?? 'none';
     else if ('acl' in query) version.acl = headers['x-amz-acl'];
     else if ('legal-hold' in query) version.hold = textIn(text, 'Status');

@@ -7,6 +7,8 @@ import { DAY_MS } from './predastore-site.ts';
 import { World } from './world.ts';
 
 const KINDS = ['one-way', 'two-way', 'two-way', 'two-way', 'other-versioned', 'other-unversioned'];
+/** The changes that another kind of store answers with 501. */
+const UNIMPLEMENTED = [[], ['acl'], ['acl', 'tagging']];
 const STEPS = 60;
 const ALL_METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'];
 const METHODS = [ALL_METHODS, ALL_METHODS, ['PUT', 'POST', 'DELETE'], ['DELETE'], ['HEAD']];
@@ -48,7 +50,8 @@ const OTHERS = {
 export async function runHistory(seed, options) {
   const chance = new SeededChance(`history ${seed}`);
   const kind = chance.pick(KINDS);
-  const world = new World(seed, kind, options);
+  const unimplemented = options.acceptsAtOnce ? [] : new SeededChance(`store ${seed}`).pick(UNIMPLEMENTED);
+  const world = new World(seed, kind, { ...options, unimplemented });
   try {
     const reviews = options.acceptsAtOnce ? undefined : new SeededChance(`reviews ${seed}`);
     await new History(world, chance, reviews).run(kind);

@@ -208,7 +208,7 @@ export class Model {
         const isHidden = wasCurrent && this.currentAt(from, version.key) !== version;
         const copy = version.copies.get(to);
         if (!(isRemoved || isHidden) || copy?.isInDoubt) continue;
-        const unsent = this.#compare(version, source, from, to).find(
+        const unsent = this.#compare(version, source, from, { to, rows }).find(
           ({ site, lack }) => site === from && lack,
         );
         const isMissing = copy === undefined || copy.removedBy === 'replication';
@@ -225,18 +225,19 @@ export class Model {
       const copy = version.copies.get(to);
       const report = (lack, promise = 'caught-up') =>
         lack && this.violate(promise, `${from.name} is caught up with ${version.name}: ${lack}`);
-      if (copy?.seen !== undefined) await this.#checkCopy(version, from, to, report);
+      if (copy?.seen !== undefined) await this.#checkCopy(version, from, { to, rows }, report);
       else if (!OWN_CAUSES.has(copy?.removedBy) || version.copies.get(from).isRequested)
         report(this.#absence(version, from, to));
     }
   }
 
-  async #checkCopy(version, from, to, report) {
+  async #checkCopy(version, from, { to, rows }, report) {
     const copy = version.copies.get(to);
     copy.isInDoubt = false;
     if (!version.isMarker && (await to.read(copy.seen)) !== version.text)
       report(`${to.name} has other bytes`);
-    for (const { name, index, site, lack } of this.#compare(version, version.copies.get(from), from, to)) {
+    const changes = this.#compare(version, version.copies.get(from), from, { to, rows });
+    for (const { name, index, site, lack } of changes) {
       report(lack, site === version.origin ? 'caught-up' : 'failback');
       if (!lack && site === from) copy.oldest[name] = Math.max(copy.oldest[name], index);
     }
@@ -245,10 +246,11 @@ export class Model {
       report(`${to.name} serves ${served.name}`);
   }
 
-  /** The versions at `site` that the rule selects, and that are not listed as excluded. */
+  /** The versions at `site` that the rule selects, and that are not listed as excluded with their bytes. */
   #selected(site, rows) {
+    const isExcluded = (row) => row?.state === 'excluded' && row.exclusion !== 'not-implemented';
     return this.versionsAt(site).filter(
-      (version) => version.maker === 'client' && rowOf(rows, version, site)?.state !== 'excluded',
+      (version) => version.maker === 'client' && !isExcluded(rowOf(rows, version, site)),
     );
   }
 
@@ -266,12 +268,16 @@ export class Model {
 
   /**
    * For each property, the change that `source` shows at `from`. It has a `lack` if `to` shows neither that change
-   * nor a later one.
+   * nor a later one. Only tags and an ACL that `rows` name as not implemented are left out.
    */
-  #compare(version, { seen, oldest }, from, to) {
+  #compare(version, { seen, oldest }, from, { to, rows }) {
     const { seen: there, restored } = version.copies.get(to) ?? {};
     if (version.isMarker || there === undefined) return [];
-    return PROPERTIES.flatMap((name) => {
+    const row = rows.find(({ key, version_id: id }) => key === version.key && id === seen.id);
+    const isListed = (name) =>
+      row?.exclusion === 'not-implemented' && row.reason.split(/[ ,]/).includes(name);
+    const leftOut = ['tags', 'acl'].filter(isListed);
+    return PROPERTIES.filter((name) => !leftOut.includes(name)).flatMap((name) => {
       const isHidden = name === 'acl' && this.onceWithoutAcls.has(from);
       const index = isHidden ? oldest.acl : this.#indexOf(version, name, seen[name], oldest[name]);
       if (hasNoChange(version.changes[name][index], from, index > oldest.acl)) return [];

@@ -23,12 +23,12 @@ export class World {
   unreviewed = new Set();
 
   /** `kind`: `one-way`, `two-way`, `other-versioned` or `other-unversioned`. */
-  constructor(seed, kind, { tracesRequests }) {
+  constructor(seed, kind, { tracesRequests, unimplemented = [] }) {
     const { clock } = this;
     const chance = new SeededChance(`world ${seed}`);
     const edge = new PredastoreSite('edge', clock, chance.fork('edge'));
     const second = kind.startsWith('other')
-      ? new ArrivalStore(clock, { hasVersions: kind === 'other-versioned' })
+      ? new ArrivalStore(clock, { hasVersions: kind === 'other-versioned', unimplemented })
       : new PredastoreSite('centre', clock, chance.fork('centre'));
     if (second.ordersByArrival)
       second.afterWrite = () => this.model.observe(second, second.look(), 'replication');
