@@ -127,6 +127,7 @@ test.each([
   ['ls photos/typo/ --quiet', /warning: no key begins with photos\/typo\//],
   ['ls photos/typo/ --json', /^\{"Code":"NothingFound"/],
   ['oidc set https://issuer.invalid --account acme', /warning: nothing changes/],
+  ['snapshot diff monday photos/typo/', /warning: .*no key of photos begins with "typo\/"/],
   ['tasks start backups --json', /warning: node 1 has started nothing.*metadata_copies\.enabled/],
 ])('%s says that it does nothing', async (line, warning) => {
   expect(await run(line)).toMatchObject({ code: 0, stderr: expect.stringMatching(warning) });

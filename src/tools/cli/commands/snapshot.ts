@@ -9,6 +9,7 @@ import type { SNAPSHOT } from '../declarations/snapshot.ts';
 import type { Input } from '../input.ts';
 import { EXIT, misuse, report, reportEvent } from '../command.ts';
 import { onOneLine, parseLocation } from '../store/location.ts';
+import { printMessage } from '../terminal.ts';
 import { nameIn, PERIODS, scopeIn } from './snapshot-arguments.ts';
 import { withSnapshotCalls } from './snapshot-calls.ts';
 import { restore } from './snapshot-restore.ts';
@@ -99,13 +100,19 @@ function diff(input: SnapshotInput): Promise<number> {
     EncodingType: 'url' as const,
   };
   return withSnapshotCalls(input, async (ask) => {
+    let changes = 0;
     for await (const page of pagesOf((cursor) => ask('DiffSnapshots', { ...request, ...cursor }))) {
+      changes += page.Changes.length;
       for (const change of page.Changes) {
         const name = page.EncodingType === 'url' ? decodeURIComponent(change.Key) : change.Key;
         reportEvent(flags, { ...change, Key: name }, [`${MARKS[change.Type]} ${onOneLine(name)}`]);
       }
       await outputDelivered();
     }
+    if (changes === 0 && key !== '')
+      printMessage(
+        `predastore: warning: there are no changes. Either no key of ${bucket} begins with ${JSON.stringify(key)}, or none of them has changed.`,
+      );
     return EXIT.ok;
   });
 }
