@@ -26,6 +26,8 @@ export const LOSSES_UNKNOWN = 'unknown';
 
 /** A version id, a slash and the key in base64url. The reply then has VERSION_LOSS_HEADER. */
 export const ASK_VERSION_HEADER = 'x-predastore-ask-version';
+/** In place of the id, this names the current version. `null` names the null version. */
+export const CURRENT_VERSION = 'current';
 export const VERSION_LOSS_HEADER = 'x-predastore-version-loss';
 /**
  * `none`: the version is readable, or is absent for another reason than a discard. `lost`: it takes its bytes

@@ -26,7 +26,7 @@ export const getBucketVersioning = operation('GetBucketVersioning', {
       .optional(),
     ReplicaLossOf: text(
       1500,
-      'Asks that for one version: its id, a slash and its key in base64url.',
+      'Asks that for one version: its id or `current`, a slash and its key in base64url.',
       '^[^/]{1,64}/[A-Za-z0-9_-]+$',
     )
       .header(ASK_VERSION_HEADER)

@@ -3,7 +3,7 @@
 
 import { hash } from 'node:crypto';
 import { NULL_VERSION } from '../../../base/core/ids.ts';
-import { LOSSES_UNKNOWN, NO_LOSSES, type VersionLoss } from '../../../contracts/replica.ts';
+import { CURRENT_VERSION, LOSSES_UNKNOWN, NO_LOSSES, type VersionLoss } from '../../../contracts/replica.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
 import { lossOf } from '../../commit/lost-version.ts';
 import type { ObjectContext } from '../../object-context.ts';
@@ -43,9 +43,14 @@ export class LossReports {
     return hash('sha256', digests.toSorted().join()).slice(0, DIGEST_LENGTH);
   }
 
-  /** Checks the shards now. A null version is found by its internal id. */
+  /** Checks the shards now. A null version is also found by its internal id. */
   async ofVersion(object: ObjectLocator, versionId: string): Promise<VersionLoss> {
     const { objects, metadata } = this.#parts;
+    if (versionId === CURRENT_VERSION || versionId === NULL_VERSION) {
+      const name = versionId === NULL_VERSION ? versionId : undefined;
+      const found = await lookUpVersion(objects, addressOf(object), name);
+      return found === undefined ? 'none' : lossOf(objects, found.record);
+    }
     for (const name of [versionId, NULL_VERSION]) {
       const found = await lookUpVersion(objects, addressOf(object), name);
       if (found?.record.versionId === versionId) return lossOf(objects, found.record);

@@ -1,7 +1,7 @@
 // Handles a bucket's versioning state. A versioned bucket never becomes unversioned again, and versioning
 // cannot be suspended while the bucket has Object Lock or a replication configuration.
 
-import { isVersionId } from '../../../base/core/ids.ts';
+import { isVersionId, NULL_VERSION } from '../../../base/core/ids.ts';
 import { OBJECT_KEY_BYTES_MAX } from '../../../base/core/limits.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
@@ -9,6 +9,7 @@ import {
   BUCKET_CREATED_HEADER,
   BUCKET_ID_HEADER,
   BUCKET_LOSSES_HEADER,
+  CURRENT_VERSION,
   DISCARD_SEPARATOR,
   FIRST_EPOCH,
   METADATA_EPOCH_HEADER,
@@ -66,9 +67,10 @@ async function lossHeadersOf(
   if (isSnapshotBucket(bucket)) return {};
   const ofBucket = asksForBucket === true ? { [BUCKET_LOSSES_HEADER]: await losses.ofBucket(bucket.id) } : {};
   if (version === undefined) return ofBucket;
-  const [versionId, encodedKey = ''] = version.split('/');
+  const [versionId = '', encodedKey = ''] = version.split('/');
   const key = Buffer.from(encodedKey, 'base64url').toString();
-  if (!isVersionId(versionId) || key === '' || Buffer.byteLength(key) > OBJECT_KEY_BYTES_MAX)
+  const isNamed = isVersionId(versionId) || [NULL_VERSION, CURRENT_VERSION].includes(versionId);
+  if (!isNamed || key === '' || Buffer.byteLength(key) > OBJECT_KEY_BYTES_MAX)
     throw invalidRequest('ReplicaLossOf needs a version id, a slash and a key in base64url.');
   return { ...ofBucket, [VERSION_LOSS_HEADER]: await losses.ofVersion({ bucket, key }, versionId) };
 }

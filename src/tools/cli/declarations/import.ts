@@ -19,7 +19,8 @@ them all; without it, the key is AWS_ACCESS_KEY_ID with AWS_SECRET_ACCESS_KEY`,
     '--immutable GLOB...': "keys that the source never overwrites, such as '*/chunks/*'; not read again",
     '--delete': 'delete imported objects and versions that no longer exist at the source, and list others',
     '--overwrite': "prefer the source's object, lock or setting if both sides have changed it",
-    '--recheck-tags': 'also compare the tags of objects that were copied before; use it in the last run',
+    '--recheck-tags':
+      'also check the tags and shards of objects that were copied before; use it in the last run',
     '--accept BUCKET:ITEM...': `do not fail for a difference that an earlier run listed with this flag;
 with --iam: BUCKET:users or KEY:restore`,
     '--skip SETTING...': `neither copy nor list this setting in any bucket, such as policy or object-acl;

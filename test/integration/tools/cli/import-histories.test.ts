@@ -10,8 +10,10 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, tes
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { operationNames } from '../../../../src/contracts/operations.ts';
+import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { connectStore } from '../../../../src/net/client/index.ts';
 import { createBucketStore } from '../../../../src/objects/buckets/stored-buckets.ts';
+import { LossReports } from '../../../../src/objects/maintenance/lost/loss-reports.ts';
 import { CommandError } from '../../../../src/tools/cli/command.ts';
 import { runCommand } from '../../../../src/tools/cli/run-command.ts';
 import { absent } from '../../../../src/tools/cli/store/import/failures.ts';
@@ -50,6 +52,8 @@ let stores;
 let source;
 let metadata;
 let sessions;
+/** What the nodes find: the fault of each unreadable write, and whether they have counted those. */
+let damage;
 
 beforeAll(async () => {
   nats = await startNats();
@@ -61,7 +65,12 @@ beforeEach(async () => {
   const { objects, multipart } = stored;
   [metadata, sessions] = [stored.metadata, { metadataEpoch: '' }];
   const buckets = createBucketStore({ metadata, clock: systemClock, random: systemRandom });
-  const bench = new ServiceBench({ objects, multipart, buckets, sessions });
+  damage = { faults: new Map(), isCounted: true, reports: undefined };
+  stored.context.recordProbe = { faultOf: async ({ blobs }) => damage.faults.get(blobs[0].write) };
+  const counts = async () => [{ isComplete: damage.faults.size === 0 || !damage.isCounted, buckets: {} }];
+  const records = () => ({ get: () => undefined });
+  damage.reports = new LossReports({ objects: stored.context, metadata: { records }, counts });
+  const bench = new ServiceBench({ objects, multipart, buckets, sessions, losses: damage.reports });
   await fixture.node(1, { operations: operationNames.map((name) => serve(name, bench.table[name])) });
   folder = await mkdtemp(join(tmpdir(), 'import-'));
   await writeFile(join(folder, 'go.toml'), CONFIG, { mode: 0o600 });
@@ -330,6 +339,73 @@ test.each(SEEDS)('--dry-run changes nothing, and lists what the run does, with s
     const replaced = keysOf(before, (name) => name in after && after[name] !== before[name]);
     expect(listed('replace')).toEqual(expect.arrayContaining(replaced));
   }
+});
+
+describe.each([
+  ['objects', false, []],
+  ['versions', true, []],
+  ['null versions', 'later', []],
+  ['objects of a versioned source', true, ['--objects-only']],
+])('when this cluster cannot read its %s', (_title, versioning, flags) => {
+  const again = (...more) => run(nats.urls, ['--delete', ...flags, ...more]);
+  const writes = () =>
+    [...metadata.held.values(), ...metadata.archive.values()].map(({ record }) => record.blobs[0].write);
+  const damageAll = (fault) => writes().forEach((write) => damage.faults.set(write, fault));
+  const unreadable = () => writes().filter((write) => damage.faults.has(write));
+  let count;
+
+  beforeEach(async () => {
+    source = await new SourceModel(true, 5000).start();
+    addBucket({ chance: () => versioning === true });
+    source.write('bucket-0', 'map', 'bbbb', 'text/x-a');
+    await again();
+    source.buckets.get('bucket-0').isVersioned = versioning !== false;
+    expect(await again()).toMatchObject({ code: 0 });
+    count = writes().length;
+  });
+
+  test.each(['with', 'without'])(
+    'a run %s the journal copies the lost ones again, as its dry run says',
+    async (journal) => {
+      damageAll('lost');
+      const state = journal === 'with' ? [] : ['--state', join(folder, 'new')];
+      const { planned } = await again(...state, '--dry-run');
+      expect(planned.map(({ Action }) => Action)).toEqual(Array(count).fill('replace'));
+      const ran = await again(...state);
+      expect([ran, unreadable(), writes().length]).toMatchObject([{ code: 0, Copied: count }, [], count]);
+      expect(await again(...state)).toMatchObject({ code: 0, Copied: 0 });
+    },
+  );
+
+  test('the last run finds a loss that the nodes have not counted', async () => {
+    damageAll('lost');
+    damage.isCounted = false;
+    expect([await again('--recheck-tags'), unreadable()]).toMatchObject([{ code: 0 }, []]);
+  });
+
+  test('a run fails, and replaces nothing, while a node may still have them', async () => {
+    damageAll('unavailable');
+    expect(await again()).toMatchObject({ code: 1, Copied: 0, Comparison: [{ Differences: count }] });
+  });
+
+  test('a run fails if they are lost after it has passed them', async () => {
+    jest.spyOn(damage.reports, 'ofBucket').mockImplementationOnce(async () => (damageAll('lost'), 'none'));
+    expect(await again()).toMatchObject({ code: 1, Comparison: [{ Differences: count }] });
+  });
+
+  test('a run says so if the nodes do not tell', async () => {
+    jest.spyOn(damage.reports, 'ofBucket').mockRejectedValue(new S3Error('AccessDenied'));
+    expect((await again()).NotChecked).toContain('losses');
+  });
+});
+
+test('a discard does not count as a recovery', async () => {
+  source = await new SourceModel(true, 5000).start();
+  addBucket({ chance: () => false });
+  await run(nats.urls, []);
+  await storeOf('bucket-0').deleteBucketPolicy({ Bucket: 'bucket-0' });
+  jest.spyOn(damage.reports, 'lastDiscardOf').mockReturnValue('1');
+  expect(await run(nats.urls, [])).toMatchObject({ code: 0, left: [] });
 });
 
 describe('after a recovery of this cluster', () => {

@@ -1,11 +1,13 @@
 // Copies the current object of a key, for buckets whose versions are not copied.
 //
-// An object that was changed in this cluster is not overwritten without --overwrite.
+// An object that was changed in this cluster is not overwritten without --overwrite. A lost object is
+// written again if it was a copy, or has the ETag of the source.
 
 import { createHash } from 'node:crypto';
 import { collect } from '../../../../base/core/body.ts';
 import { systemClock } from '../../../../base/platform/clock.ts';
 import { S3Error, isS3Error } from '../../../../contracts/s3-errors.ts';
+import type { BucketLosses } from './bucket-losses.ts';
 import { localEtagOf, type Copied, type Journal } from './journal.ts';
 import type { ListedEntry } from './listed-entries.ts';
 import { localVersion, type Local } from './local-listing.ts';
@@ -24,16 +26,18 @@ export interface CopierParts extends SenderParts {
   /** Whether a key is written only once, so that an object of the same size need not be read again. */
   readonly isImmutable: (key: string) => boolean;
   readonly overwrites: boolean;
+  readonly losses: BucketLosses;
 }
 
 /** What a dry run expects. `keep`: the object was written here, and the run fails if it differs. */
 export type Plan = 'copy' | 'replace' | 'keep';
-export type PlanParts = Pick<CopierParts, 'journal' | 'isImmutable' | 'overwrites'>;
+export type PlanParts = Pick<CopierParts, 'journal' | 'isImmutable' | 'overwrites' | 'losses'>;
 
 /** The local object, and what the journal remembers of it. */
 interface State {
   readonly here: Local | undefined;
   readonly known: Copied | undefined;
+  readonly isLost?: boolean;
 }
 
 export async function copyObject(
@@ -44,8 +48,9 @@ export async function copyObject(
 ): Promise<Outcome> {
   const { journal } = parts;
   const known = knownCopy(journal, target, here);
-  if (known === undefined || !(isListedAlike(entry, here) || isUnchanged(parts, known, entry)))
-    return copyOrFindEqual(parts, target, entry, { here, known });
+  const isLost = await parts.losses.isLost(here);
+  if (isLost || known === undefined || !(isListedAlike(entry, here) || isUnchanged(parts, known, entry)))
+    return copyOrFindEqual(parts, target, entry, { here, known, isLost });
   // The journal has an outdated ETag if the source replaced the object between the listing and the read.
   await journal.note(target.bucket, entry.key, { ...known, etag: entry.etag });
   return { kind: 'unchanged', dropsChecksum: known.dropsChecksum === true };
@@ -60,21 +65,23 @@ export async function planObject(
 ): Promise<Plan | undefined> {
   const known = knownCopy(parts.journal, target, here);
   if (here === undefined) return 'copy';
-  if (known === undefined) return parts.overwrites ? 'replace' : 'keep';
+  const isLost = (await parts.losses.lossOf(here)) === 'lost';
+  if (known === undefined)
+    return parts.overwrites || (isLost && here.etag === entry.etag) ? 'replace' : 'keep';
   await parts.journal.note(target.bucket, entry.key, known);
-  return isListedAlike(entry, here) || isUnchanged(parts, known, entry) ? undefined : 'replace';
+  return !isLost && (isListedAlike(entry, here) || isUnchanged(parts, known, entry)) ? undefined : 'replace';
 }
 
-/** Compares the listings of both sides. Returns undefined if they agree. */
-export function objectDifference(
-  journal: Journal,
+/** Compares the listings of both sides. Returns undefined if they agree, and the copy can be read. */
+export async function objectDifference(
+  { journal, losses }: Pick<PlanParts, 'journal' | 'losses'>,
   target: Target,
   entry: ListedEntry,
   here: Local | undefined,
-): string | undefined {
+): Promise<string | undefined> {
   if (here === undefined) return MISSING;
   const etag = knownCopy(journal, target, here)?.etag ?? here.etag;
-  return here.sizeBytes === entry.sizeBytes && etag === entry.etag ? undefined : DIFFERS;
+  return here.sizeBytes === entry.sizeBytes && etag === entry.etag ? losses.problemOf(here) : DIFFERS;
 }
 
 export const MISSING = 'it is missing here, probably written during the import; run the import again';
@@ -130,8 +137,9 @@ async function copyUnlessEqual(
   parts: CopierParts,
   target: Target,
   entry: ListedEntry,
-  { here, known }: State,
+  state: State,
 ): Promise<Outcome> {
+  const { here, known } = state;
   let found = await openObject(parts.source, target, entry);
   const note = (copied: Pick<Copied, 'sizeBytes' | 'md5' | 'localEtag' | 'dropsChecksum'>): Promise<void> =>
     parts.journal.note(target.bucket, entry.key, {
@@ -142,7 +150,7 @@ async function copyUnlessEqual(
     });
   try {
     let whole: Buffer | undefined;
-    if (here?.sizeBytes === found.sizeBytes && mayBeEqual(target, found, { here, known })) {
+    if (here?.sizeBytes === found.sizeBytes && mayBeEqual(target, found, state)) {
       const { sizeBytes } = found;
       whole = sizeBytes <= WHOLE_BYTES_MAX ? await collect(bodyOf(found), sizeBytes) : undefined;
       const md5 = await digestOfBody(whole === undefined ? bodyOf(found) : [whole]);
@@ -153,7 +161,7 @@ async function copyUnlessEqual(
       }
       if (whole === undefined) found = await openObject(parts.source, target, entry);
     }
-    const placement = placementOf(parts, target, found, { here, known });
+    const placement = placementOf(parts, target, found, state);
     const sent = await sendObject(parts, { target, entry, found, whole, placement });
     const { sizeBytes, md5, localEtag, dropsChecksum } = sent;
     await note({ sizeBytes, md5, localEtag, dropsChecksum });
@@ -169,9 +177,10 @@ function placementOf(
   { overwrites }: CopierParts,
   { keepsTimes }: Target,
   found: SourceObject,
-  { here, known }: State,
+  state: State,
 ): Placement {
-  if (here !== undefined && known === undefined && !overwrites) throw changedHere();
+  const { here } = state;
+  if (isForeign(state, found.etag) && !overwrites) throw changedHere();
   const condition = here === undefined ? { IfNoneMatch: '*' } : { IfMatch: `"${here.etag}"` };
   // Caches, lifecycle rules and the rebuild of metadata rely on an object being newer than the one before it.
   const timeMs = Math.max(found.timeMs ?? systemClock.nowMs(), (here?.timeMs ?? 0) + 1);
@@ -179,6 +188,10 @@ function placementOf(
     ...(!overwrites && condition),
     ...(keepsTimes && { ImportedAs: 'current', ReplicaModified: new Date(timeMs).toISOString() }),
   };
+}
+
+function isForeign({ here, known, isLost }: State, sourceEtag: string): boolean {
+  return here !== undefined && known === undefined && !(isLost === true && here.etag === sourceEtag);
 }
 
 export function changedHere(): S3Error {
@@ -223,7 +236,8 @@ function digestOfProperties({ properties }: SourceObject): string {
 }
 
 /** An object that was written again with the same bytes has a new time, from which lifecycle rules count. */
-function mayBeEqual({ keepsTimes }: Target, found: SourceObject, { here, known }: State): boolean {
+function mayBeEqual({ keepsTimes }: Target, found: SourceObject, { here, known, isLost }: State): boolean {
+  if (isLost === true) return false;
   if (known === undefined) return true;
   const isNewer = keepsTimes && (found.timeMs ?? 0) > (here?.timeMs ?? 0);
   return !isNewer && known.properties === digestOfProperties(found);

@@ -1,6 +1,7 @@
 // Copies one version or delete marker, under the id that version-ids.ts chose for it.
 //
-// Versions are only added. The exception is the `null` version, which the source can replace.
+// Versions are only added. The exception is the `null` version, which the source can replace. A lost
+// version is sent again under its id, and the node gives it the new bytes.
 
 import { compareVersionIds, composeVersionId, NULL_VERSION } from '../../../../base/core/ids.ts';
 import { systemClock } from '../../../../base/platform/clock.ts';
@@ -51,7 +52,7 @@ export async function copyVersion(
       dropsChecksum,
     });
   };
-  if (state.here !== undefined && state.isCopied && !goesOnTop) {
+  if (state.here !== undefined && state.isCopied && !goesOnTop && !(await parts.losses.isLost(state.here))) {
     const dropsChecksum = hasDroppedChecksum(state);
     await note(state.id, state.here.etag, dropsChecksum);
     return { kind: 'unchanged', versionId: state.here.versionId, dropsChecksum };
@@ -88,19 +89,21 @@ export async function planVersion(
     timeMs,
     localEtag: here?.etag ?? '',
   });
-  return isSettled ? undefined : plan;
+  if (!isSettled) return plan;
+  return (await parts.losses.lossOf(here)) === 'lost' ? 'replace' : undefined;
 }
 
-/** Compares the listings of both sides. Returns undefined if they agree. */
+/** Compares the listings of both sides. Returns undefined if they agree, and the copy can be read. */
 export async function versionDifference(
-  journal: Journal,
+  { journal, losses }: Pick<PlanParts, 'journal' | 'losses'>,
   target: Target,
   version: SourceVersion,
   local: LocalKey,
 ): Promise<string | undefined> {
   const { here, isCopied } = await stateOf(journal, target, version, local);
   if (here === undefined) return MISSING;
-  if (!isCopied) return DIFFERS;
+  const problem = isCopied ? await losses.problemOf(here) : DIFFERS;
+  if (problem !== undefined) return problem;
   const { current } = local;
   if (!version.isLatest || current === undefined) return undefined;
   if (current.versionId === here.versionId || hasSameContent(current, version)) return undefined;

@@ -10,6 +10,7 @@ import type { ObjectLockSettings } from '../../../../contracts/bucket-settings.t
 import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import { given } from '../../../../s3/gateway/header-text.ts';
 import { AdaptiveLimit } from '../../../../base/platform/adaptive-limit.ts';
+import { BucketLosses, type LossParts } from './bucket-losses.ts';
 import { BucketSettings, type ObjectsHere, type SettingsParts } from './bucket-settings.ts';
 import { copyObject, knownCopy, objectDifference, type CopierParts } from './copier.ts';
 import { copyVersion, hasCopy, versionDifference } from './copy-version.ts';
@@ -41,18 +42,21 @@ const OBJECTS_ONLY =
   'old versions, times and settings are NOT copied, as with --objects-only, because this key may not set the ' +
   'time of an object. To copy them, import into an empty bucket with a key from `predastore key add --replication`.';
 
-export interface ImportParts extends CopierParts, SettingsParts, DeletionParts {
+export interface ImportParts extends Omit<CopierParts, 'losses'>, SettingsParts, DeletionParts {
+  readonly lossParts: LossParts;
   /** How many objects are copied concurrently. At most `min` of them exceed SMALL_BYTES_MAX. */
   readonly atOnce: { readonly min: number; readonly max: number };
   /** Copies no settings, versions or times. */
   readonly objectsOnly: boolean;
-  /** Compares the tags of the objects that were copied before. */
+  /** Compares the tags of the objects that were copied before, and has the nodes check their shards. */
   readonly rechecksTags: boolean;
   /** Called when the bucket exists here, before anything is copied. */
   readonly onOpened: (bucket: string) => Promise<void>;
   /** Called for a bucket that the import has created, or in which it has found nothing but copies. */
   readonly onOnlyCopies: (bucket: string) => Promise<void>;
 }
+
+type EntryParts = ImportParts & Pick<CopierParts, 'losses'>;
 
 /** An entry of the source's listing, and what this cluster has under its key. */
 interface Pair {
@@ -132,12 +136,14 @@ async function importObjects(
     failUnreadable(target, entry, parts),
   );
   const acls = lists(parts, ITEM.objectAcl) ? new ObjectAcls(parts, target.bucket) : undefined;
+  const losses = await BucketLosses.open(parts.lossParts, target, parts.rechecksTags);
+  const entryParts = { ...parts, losses };
   const large = new Limiter(atOnce.min, atOnce.max);
   const small = new AdaptiveLimit(systemClock, atOnce.min, atOnce.max);
   await inParallel(
     withAccessChecked(withLocksChecked(pairs, target, parts), settings),
     async (pair) => {
-      const copy = (): Promise<void> => importEntry(target, pair, parts);
+      const copy = (): Promise<void> => importEntry(target, pair, entryParts);
       await (pair.entry.sizeBytes > SMALL_BYTES_MAX ? large.run(copy) : small.run(copy));
       await acls?.check(pair.entry);
     },
@@ -208,7 +214,7 @@ async function* withAccessChecked(
   }
 }
 
-async function importEntry(target: Target, pair: Pair, parts: ImportParts): Promise<void> {
+async function importEntry(target: Target, pair: Pair, parts: EntryParts): Promise<void> {
   const { source, report, journal, items } = parts;
   const { entry } = pair;
   try {
@@ -227,7 +233,7 @@ async function importEntry(target: Target, pair: Pair, parts: ImportParts): Prom
   }
 }
 
-async function copyEntry(target: Target, { entry, local }: Pair, parts: ImportParts): Promise<void> {
+async function copyEntry(target: Target, { entry, local }: Pair, parts: EntryParts): Promise<void> {
   const outcome =
     'id' in entry
       ? await copyVersion(parts, target, entry, local)
@@ -266,6 +272,8 @@ async function compare(target: Target, parts: ImportParts): Promise<Comparison> 
   const { journal, report } = parts;
   const { bucket } = target;
   report.begin(bucket, 'comparing');
+  // A disk may have been lost during the run.
+  const losses = await BucketLosses.open(parts.lossParts, target, false);
   const [here, Source] = [new LocalListing(target), noTotals()];
   let [Differences, copies, outdated] = [0, 0, 0];
   const countUnreadable = async (entry: UnreadableEntry): Promise<void> => {
@@ -278,8 +286,8 @@ async function compare(target: Target, parts: ImportParts): Promise<Comparison> 
     report.count('compared');
     const difference =
       'id' in entry
-        ? await versionDifference(journal, target, entry, local)
-        : objectDifference(journal, target, entry, local.current);
+        ? await versionDifference({ journal, losses }, target, entry, local)
+        : await objectDifference({ journal, losses }, target, entry, local.current);
     if (!entry.isMarker)
       copies += Number(difference === undefined || (await isCopied(journal, target, { entry, local })));
     const failure = journal.failureOf(bucket, entry.key, nameHereOf(entry));

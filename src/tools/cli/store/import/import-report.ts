@@ -23,6 +23,8 @@ const NOT_CHECKED = {
     "Before you give up MinIO's disks, search them as in docs/guide/migrate-from-minio.md",
   accounts: 'buckets that the source lists only for other accounts or keys (--config, --accounts, --bucket)',
   immutable: 'the content of the objects that match --immutable and were here already',
+  losses:
+    'whether the objects here can be read, which needs s3:GetBucketVersioning and nodes later than 0.8.0 (run `predastore lost list`)',
   versions: 'old versions, delete markers and bucket settings (--objects-only)',
   tags: 'changed tags of the objects that were here already (--recheck-tags compares them)',
 } as const;
@@ -39,7 +41,7 @@ interface Comparison {
   readonly Bucket: string;
   readonly Source: Totals;
   readonly Here: Totals;
-  /** The entries of the source that are missing or different here. */
+  /** The entries of the source that are missing, different or unreadable here. */
   readonly Differences: number;
 }
 
@@ -158,6 +160,11 @@ export class ImportReport {
     const concernsEarlierCopies = what === 'tags' || what === 'immutable';
     if (!concernsEarlierCopies || this.#counts.unchanged + this.#counts.updated > 0)
       this.#notChecked.push(what);
+  }
+
+  /** This cluster has not said whether the copies in some bucket can be read. */
+  noteUnknownLosses(): void {
+    if (!this.#notChecked.includes('losses')) this.#notChecked.push('losses');
   }
 
   setDefaults(defaults: SourceDefaults): void {

@@ -9,12 +9,13 @@ import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { ifExists } from '../../../../base/platform/if-exists.ts';
 import { systemRandom } from '../../../../base/platform/random.ts';
-import { FIRST_EPOCH, METADATA_EPOCH_HEADER } from '../../../../contracts/replica.ts';
+import { DISCARD_SEPARATOR, FIRST_EPOCH, METADATA_EPOCH_HEADER } from '../../../../contracts/replica.ts';
 import { s3ErrorOf } from '../../../../contracts/s3-error-of.ts';
 import type { CallContext } from '../../../../net/bus/rpc/operation.ts';
 import type { Client } from '../../../../net/client/client.ts';
 import type { Environment } from '../../../../net/client/environment.ts';
 import { journalDirectories, journalDirectory, journalPath } from '../journal-directory.ts';
+import type { AskBucket } from './bucket-losses.ts';
 import { retrying } from './failures.ts';
 import type { ImportOptions } from './import-options.ts';
 import type { Journal } from './journal.ts';
@@ -74,18 +75,27 @@ export async function noteDestination(
   await rename(join(folder, `.${bucket}`), join(folder, bucket));
 }
 
-/** The id of this cluster's history. Undefined if it has never gone back, or if the caller may not ask. */
-export async function historyOf(
+/** The methods of a store do not return the headers of a reply. */
+export function bucketAsker(
   client: Client,
   caller: Pick<CallContext, 'accountId' | 'principalArn'>,
-  Bucket: string,
-): Promise<string | undefined> {
-  const context = { requestId: systemRandom.bytes(8).toString('hex').toUpperCase(), ...caller };
-  const ask = () =>
-    client.call('GetBucketVersioning', { Bucket }, { context, canRepeat: true }).catch((error: unknown) => {
-      throw s3ErrorOf(error);
-    });
-  const epoch = (await retrying(ask).catch(absentSetting))?.headers[METADATA_EPOCH_HEADER];
+): AskBucket {
+  return async (request) => {
+    const context = { requestId: systemRandom.bytes(8).toString('hex').toUpperCase(), ...caller };
+    const ask = () =>
+      client.call('GetBucketVersioning', request, { context, canRepeat: true }).catch((error: unknown) => {
+        throw s3ErrorOf(error);
+      });
+    return (await retrying(ask).catch(absentSetting))?.headers;
+  };
+}
+
+/**
+ * The id of this cluster's history. Undefined if it has never gone back, or if the caller may not ask. A
+ * discard is no change of history.
+ */
+export async function historyOf(ask: AskBucket, Bucket: string): Promise<string | undefined> {
+  const [epoch] = (await ask({ Bucket }))?.[METADATA_EPOCH_HEADER]?.split(DISCARD_SEPARATOR) ?? [];
   return epoch === FIRST_EPOCH ? undefined : epoch;
 }
 

@@ -12,12 +12,14 @@ import type { Store } from '../../../../net/client/index.ts';
 import { given } from '../../../../s3/gateway/header-text.ts';
 import { onOneLine } from '../location.ts';
 import { result, type Output } from '../output.ts';
+import { BucketLosses, type AskBucket } from './bucket-losses.ts';
 import { planObject, type Plan, type PlanParts } from './copier.ts';
 import { planVersion } from './copy-version.ts';
 import { hiddenAtSource } from './deleted-at-source.ts';
 import { absent } from './failures.ts';
 import type { ImportOptions } from './import-options.ts';
 import { Journal } from './journal.ts';
+import { historyOf } from './journal-identity.ts';
 import type { UnreadableEntry } from './listed-entries.ts';
 import { LocalListing, localVersion, type LocalKey } from './local-listing.ts';
 import type { PlannedBucket } from './plan-buckets.ts';
@@ -35,7 +37,7 @@ interface Around {
   readonly options: ImportOptions;
   readonly output: Output;
   readonly storeOf: (bucket: PlannedBucket) => Store;
-  readonly historyOf: (bucket: PlannedBucket) => Promise<string | undefined>;
+  readonly askerOf: (bucket: PlannedBucket) => AskBucket;
 }
 
 interface Change {
@@ -81,26 +83,34 @@ async function* changesOf(planned: PlannedBucket, journal: Journal, around: Arou
   const [bucket, store] = [planned.name, around.storeOf(planned)];
   await source.requireBucket(bucket);
   const exists = (await store.headBucket({ Bucket: bucket }).catch(absent)) !== undefined;
-  if (exists) journal.follow(await around.historyOf(planned));
+  const ask = around.askerOf(planned);
+  if (exists) journal.follow(await historyOf(ask, bucket));
   const copiesVersions =
     options['objects-only'] !== true &&
     (await isVersioned(source, bucket)) &&
     (!exists || (await maySetTimes(store, source, bucket)));
   const place = { bucket, store, copiesVersions };
   const here = exists ? new LocalListing(place) : { at: () => Promise.resolve(NOTHING_HERE) };
-  yield* copiesOf(place, here, journal, around);
+  // The run itself says if this cluster does not tell.
+  const losses = await BucketLosses.open(
+    { ask, onUnknown: () => undefined },
+    place,
+    options['recheck-tags'] === true,
+  );
+  yield* copiesOf(place, here, { journal, losses }, around);
   if (exists && options.delete === true) yield* removalsOf(place, journal, source);
 }
 
 async function* copiesOf(
   place: Place,
   here: Pick<LocalListing, 'at'>,
-  journal: Journal,
+  { journal, losses }: Pick<PlanParts, 'journal' | 'losses'>,
   { source, options, output }: Around,
 ): AsyncGenerator<Change> {
   const { bucket, copiesVersions } = place;
   const parts: PlanParts = {
     journal,
+    losses,
     isImmutable: options.isImmutable,
     overwrites: options.overwrite === true,
   };

@@ -17,13 +17,14 @@ import { operatorOfStore } from '../../commands/account-names.ts';
 import type { AccessInput } from '../../commands/cluster-access.ts';
 import { connectionOf } from '../store-command.ts';
 import type { Output } from '../output.ts';
+import type { AskBucket } from './bucket-losses.ts';
 import { reportUnlistedBuckets } from './deleted-at-source.ts';
 import { SourceError, stopIfFatal } from './failures.ts';
 import { importBucket, type ImportParts } from './import-bucket.ts';
 import { openSource, parseImport, type ImportOptions } from './import-options.ts';
 import { ImportReport } from './import-report.ts';
 import { Journal } from './journal.ts';
-import { findJournal, historyOf, noteDestination } from './journal-identity.ts';
+import { bucketAsker, findJournal, historyOf, noteDestination } from './journal-identity.ts';
 import { ListedItems } from './listed-items.ts';
 import { creationOf, noteMinioBucket } from './minio-buckets.ts';
 import { otherBuckets, planBuckets, type Owned, type PlannedBucket } from './plan-buckets.ts';
@@ -58,14 +59,12 @@ export async function runImport({
     const directory = await findJournal(options, destination, environment);
     const { client } = connected;
     if (options['dry-run'] === true) {
-      const history = (bucket: PlannedBucket): Promise<string | undefined> =>
-        historyOf(client, callerOf(bucket, target), bucket.name);
       await previewImport(buckets, directory, {
         source,
         options,
         output,
         storeOf: stores,
-        historyOf: history,
+        askerOf: (bucket) => bucketAsker(client, callerOf(bucket, target)),
       });
       return EXIT.ok;
     }
@@ -111,6 +110,7 @@ async function copyAll(
     const account = buckets.find((bucket) => bucket.name === name)?.account;
     return { ...(account && { account }) };
   };
+  const ask: AskBucket = (request) => bucketAsker(client, callerOf(ownerOf(request.Bucket), target))(request);
   const parts = {
     source,
     journal,
@@ -118,6 +118,7 @@ async function copyAll(
     items: new ListedItems(journal, report, options.accept ?? []),
     atOnce,
     isImmutable,
+    lossParts: { ask, onUnknown: () => report.noteUnknownLosses() },
     onBytes: (count: number) => report.countSent(count),
     overwrites: options.overwrite === true,
     deletes: options.delete === true,
@@ -127,7 +128,7 @@ async function copyAll(
     onOpened: async (name: string) => {
       const owner = ownerOf(name);
       await noteDestination(journal, options.endpoint, name, await creationOf(storeOf(owner), name));
-      journal.follow(await historyOf(client, callerOf(owner, target), name));
+      journal.follow(await historyOf(ask, name));
     },
     onOnlyCopies: async (name: string) => {
       const owner = ownerOf(name);
@@ -153,7 +154,7 @@ async function copyAll(
   return report.failed > 0 ? EXIT.failed : EXIT.ok;
 }
 
-function callerOf({ account }: Owned, target: Target): Parameters<typeof historyOf>[1] {
+function callerOf({ account }: Owned, target: Target): Parameters<typeof bucketAsker>[1] {
   const [accountId, { principalArn }] = [account ?? target.accountId, target];
   return { ...(accountId && { accountId }), ...(principalArn && { principalArn }) };
 }
