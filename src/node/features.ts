@@ -35,6 +35,7 @@ import { startTraffic } from '../features/traffic/start-traffic.ts';
 import { startWebhooks } from '../features/webhooks/start-webhooks.ts';
 import { watchForDuplicate } from '../cluster/duplicate-process.ts';
 import type { OperationTable, ServiceParts } from '../s3/service/handler.ts';
+import type { FeatureName } from './feature-stops.ts';
 import type { RunningParts } from './running-parts.ts';
 import { SITES } from '../features/replication/sites/site-table.ts';
 import { SCHEDULES } from '../features/snapshots/schedule-table.ts';
@@ -51,7 +52,7 @@ interface Contexts {
 
 type Phase = keyof Contexts;
 
-/** The features start in this order, and stop in reverse. */
+/** The features start in this order, and stop in reverse. Each needs an entry in feature-stops.ts. */
 const FEATURES = {
   bus: { traffic: startTraffic },
   // The object store and its maintenance need these.
@@ -79,7 +80,7 @@ const FEATURES = {
     'NATS logins': startNatsLogins,
   },
   withoutView: { 'access log': startAccessLog },
-} satisfies { [Name in Phase]: Record<string, StartFeature<Contexts[Name]>> };
+} satisfies { [Name in Phase]: Partial<Record<FeatureName, StartFeature<Contexts[Name]>>> };
 
 /** Damage to these is noticed when the view opens, before their features start. */
 export const FEATURE_RECORDS = [SITES, WEBHOOKS, SCHEDULES];

@@ -275,8 +275,9 @@ export class NodeParts {
       const file = describeFile(layout.file, layout.node, clusterKey);
       await layout.requireCurrentSettings();
       await this.#serveSettings(bus, { layout, file });
+      const accessLogProblem = (): string | undefined => services.features.status().access_log_problem;
       const link = await this.#parts.run('gateway link', () =>
-        startGatewayLink({ ...this.#resources, bus, file }, this.#runtime),
+        startGatewayLink({ ...this.#resources, bus, file, accessLogProblem }, this.#runtime),
       );
       await services.startGatewayOnly(
         bus,

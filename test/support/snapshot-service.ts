@@ -93,7 +93,7 @@ export class SnapshotService {
     node.bench = new ServiceBench(parts);
     node.parts = node.bench.parts;
     node.scheduler = new ScheduleRunner(node.parts, {
-      clock: { sleep, nowMs: () => this.nowMs },
+      clock: { sleep, nowMs: () => this.nowMs, monotonicMs: () => this.nowMs },
       logger: silentLogger,
       metrics,
     });

@@ -8,10 +8,12 @@
 //   1. The steps of a task never overlap. A wake-up during a step starts another step right after it.
 //   2. A task with `onFailure` continues after a failed step. Any other task is listed as failed until a
 //      later step succeeds. Only a bug ends it, because a damaged view or a failed system call can pass.
+//   3. Every task has an entry in task-stops.ts, which says how an operator learns that it has stopped.
 
 import { messageOf, rootCodeOf } from '../core/errors.ts';
 import { untilTickMs, type Clock } from './clock.ts';
 import type { Logger } from './log.ts';
+import { reportsFailingSteps, type TaskName } from './task-stops.ts';
 
 /** A pause that sets no timer. */
 export const AT_ONCE = -1;
@@ -21,10 +23,14 @@ export const DONE = -2;
 const PAUSE_MAX_MS = 2 ** 31 - 1;
 /** A task that is listed as failed tries again after this time at the latest. */
 const RETRY_MS_MAX = 30_000;
+/** A step that lasts this long, such as the term of a leader, has worked even if it ends with a failure. */
+const WORKING_STEP_MS = 10 * 60_000;
+/** Fewer failed steps in a row may be a coincidence, if the task seldom runs. */
+const FAILED_STEPS_MIN = 3;
 
 export interface TaskOptions {
   /** A constant, because it labels metrics. It reads well before "failed". */
-  readonly name: string;
+  readonly name: TaskName;
   readonly clock: Clock;
   /** Stops the task, as `stop` does. */
   readonly signal?: AbortSignal;
@@ -51,6 +57,8 @@ interface TaskStatus extends Readonly<Totals> {
   readonly name: string;
   /** `standby`: this node is not chosen to do the work. */
   readonly state: 'running' | 'waiting' | 'standby' | 'failed';
+  /** For how long every step has thrown or noted a failure. */
+  readonly failingMs: number | undefined;
   readonly progress: string | undefined;
   readonly lastError: { readonly reason: string; readonly atMs: number } | undefined;
 }
@@ -97,6 +105,11 @@ export class Task {
   #runs = 0;
   #failures = 0;
   #lastError: TaskStatus['lastError'];
+  /** The latest steps, if all of them have failed. The times are on the monotonic clock. */
+  #failedSteps: { readonly count: number; readonly firstMs: number; readonly lastMs: number } | undefined;
+  /** Set only during a step that follows a failed one. */
+  #stepBeganMs: number | undefined;
+  #hasNotedFailure = false;
 
   constructor(options: TaskOptions) {
     const { totals } = registryOf(options.clock);
@@ -111,6 +124,7 @@ export class Task {
       state: this.#isFailing ? 'failed' : this.#state,
       runs: this.#runs,
       failures: this.#failures,
+      failingMs: this.#failingMs(),
       progress: this.#options.progress?.(),
       lastError: this.#lastError,
     };
@@ -158,6 +172,7 @@ export class Task {
 
   /** Records a failure. A step calls it for the failures that it handles itself. */
   noteFailure(reason: string): void {
+    this.#hasNotedFailure = true;
     this.#failures += 1;
     this.#totals.failures += 1;
     this.#lastError = { reason, atMs: this.#options.clock.nowMs() };
@@ -212,6 +227,7 @@ export class Task {
     const { name, step, onFailure, retryMs } = this.#options;
     if (this.interrupted.aborted) this.#woken = new AbortController();
     this.#state = 'running';
+    this.#stepBeganMs = this.#failedSteps && this.#options.clock.monotonicMs();
     try {
       const pauseMs = await step(this);
       this.#isFailing = false;
@@ -235,6 +251,24 @@ export class Task {
     this.#runs += 1;
     this.#totals.runs += 1;
     if (this.#state === 'running') this.#state = 'waiting';
+    if (this.#hasNotedFailure && !this.#isWorking()) {
+      const lastMs = this.#options.clock.monotonicMs();
+      const { count = 0, firstMs = lastMs } = this.#failedSteps ?? {};
+      this.#failedSteps = { count: count + 1, firstMs, lastMs };
+    } else this.#failedSteps = undefined;
+    this.#hasNotedFailure = false;
+    this.#stepBeganMs = undefined;
+  }
+
+  #isWorking(): boolean {
+    const beganMs = this.#stepBeganMs;
+    return beganMs !== undefined && this.#options.clock.monotonicMs() - beganMs >= WORKING_STEP_MS;
+  }
+
+  #failingMs(): number | undefined {
+    const steps = this.#failedSteps;
+    if (steps === undefined || steps.count < FAILED_STEPS_MIN || this.#isWorking()) return undefined;
+    return reportsFailingSteps(this.#options.name) ? steps.lastMs - steps.firstMs : undefined;
   }
 
   #firstAfterMs(): number | undefined {

@@ -127,7 +127,7 @@ export class LeaderLease {
    * has the lease. `leader` names the holder's role.
    */
   renew(
-    leader: string,
+    leader: 'event publisher' | 'webhook dispatcher',
     position: () => EventPosition | undefined,
     { signal, logger, onLost }: { signal: AbortSignal; logger: Logger; onLost?: () => void },
   ): Promise<void> {

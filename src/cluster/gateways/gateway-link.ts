@@ -17,6 +17,7 @@ interface LinkParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly connection: Pick<BusConnection, 'ask'>;
   readonly peerId: string;
   readonly file: FileDescription;
+  readonly accessLogProblem?: () => string | undefined;
 }
 
 export class GatewayLink {
@@ -61,12 +62,14 @@ export class GatewayLink {
   async #report(): Promise<number> {
     const { layout, connection, peerId, file, clock, logger } = this.#parts;
     const { record: own } = layout;
+    const accessLogProblem = this.#parts.accessLogProblem?.();
     const report: GatewayReport = {
       ...RUNNING_RELEASE,
       machine: machineOf(layout.node),
       peerId,
       announces: !this.#hasAnnounced || !this.#isListed,
       settings: { file, problems: layout.settings.problems() },
+      ...(accessLogProblem !== undefined && { accessLogProblem }),
       ...(own && { copy: { id: own.id, epoch: own.epoch, changed: own.changed } }),
     };
     const { record, problem } = await GATEWAY_REPORT.askQueue(connection, clock, report);

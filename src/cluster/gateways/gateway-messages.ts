@@ -21,6 +21,7 @@ const reportFields = fields(
     copy: fields({ id: text, epoch: count, changed: text }, {}),
     /** The settings of its file, and why it does not run with those of the cluster. */
     settings: fields({ file: mapOf(text), problems: list(text) }, {}),
+    accessLogProblem: text,
   },
 );
 

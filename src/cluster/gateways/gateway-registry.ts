@@ -16,6 +16,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { withoutUndefined } from '../../contracts/config/schema.ts';
 import { isGatewayOnly } from '../../contracts/config/settings/topology.ts';
 import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
+import { STOP_REASON_MAX } from '../../contracts/protection-status.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { isPredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
@@ -84,7 +85,12 @@ export class GatewayRegistry {
     for (const [id, { report, atMs }] of this.#lastReports) {
       const isGone = clock.monotonicMs() - atMs > SILENCE_MS || layout.record?.removed.includes(id) === true;
       if (isGone || this.#problemOf(report) !== undefined) this.#lastReports.delete(id);
-      else entries.set(id, { ...entryOf(report.machine, report), ...this.#conflictsOf(report) });
+      else
+        entries.set(id, {
+          ...entryOf(report.machine, report),
+          ...this.#conflictsOf(report),
+          ...accessLogOf(report),
+        });
     }
     return entries.size === 0 ? {} : { gateways: [...entries.values()].sort((a, b) => a.node - b.node) };
   }
@@ -171,4 +177,8 @@ function entryOf({ id, host, s3Port }: Machine, report?: GatewayReport): Entry {
     version,
     commit,
   });
+}
+
+function accessLogOf({ accessLogProblem: problem }: GatewayReport): Pick<Entry, 'access_log_problem'> {
+  return problem === undefined ? {} : { access_log_problem: problem.slice(0, STOP_REASON_MAX) };
 }

@@ -47,7 +47,12 @@ export async function startGatewayLink(
     layout,
     directory,
     file,
-  }: Plan & { readonly directory: DataDirectory; readonly file: FileDescription },
+    accessLogProblem,
+  }: Plan & {
+    readonly directory: DataDirectory;
+    readonly file: FileDescription;
+    readonly accessLogProblem: () => string | undefined;
+  },
   { clock, logger }: Runtime,
 ): Promise<GatewayLink | undefined> {
   if (layout.file.hostEntries) return undefined;
@@ -58,6 +63,7 @@ export async function startGatewayLink(
     connection,
     peerId,
     file,
+    accessLogProblem,
     clock,
     logger: logger.child({ part: 'gateways' }),
   });

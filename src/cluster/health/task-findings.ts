@@ -2,12 +2,17 @@
 // replication.
 
 import { DAY_MS } from '../../base/platform/clock.ts';
+import type { ReplyOf } from '../../contracts/operations.ts';
+import { TASK_SWITCHES } from '../../contracts/operations/maintenance.ts';
 import { declareFindings, detected, general, type Detection } from './findings.ts';
-import { counted } from './phrases.ts';
+import { counted, nodeList } from './phrases.ts';
 import type { NodeObservation } from './shard-state.ts';
 
 const BACKLOG_AGE_MAX_MS = DAY_MS / 4;
 const SCRUB_AGE_MAX_MS = 60 * DAY_MS;
+/** A routine pass ends within one period. */
+const SCRUB_PERIODS_MAX = 2;
+const FAILING_SECONDS_MAX = 3_600;
 /** Leaving out delete markers or existing objects is usually intended. */
 const UNINTENDED_EXCLUSIONS = ['no-access', 'sse-kms', 'sse-c', 'replica-change'];
 
@@ -16,6 +21,22 @@ const finding = declareFindings({
     severity: 'critical',
     meaning: 'An error has stopped a background task.',
     remedy: 'Restart the node if the finding stays.',
+  },
+  'task-failing': {
+    severity: 'warning',
+    meaning: 'Every attempt of a background task has failed for an hour.',
+    remedy: 'Remove the cause. The task tries again by itself, and at a restart of the node.',
+  },
+  'task-disabled': {
+    severity: 'advice',
+    meaning: 'A setting disables repair, scrubs, orphan collection, lifecycle rules or metadata backups.',
+    remedy: 'The node applies that setting when it restarts.',
+  },
+  'scrub-overdue': {
+    severity: 'warning',
+    meaning: 'A scrub has not ended two months and two periods after it began, so damage may go unnoticed.',
+    remedy:
+      'Run "predastore tasks start scrub" for a pass at full speed. If that is too slow, raise the setting scrub.max_mib_per_second.',
   },
   'repair-failing': {
     severity: 'warning',
@@ -95,13 +116,44 @@ export function taskFindingsOf({ id, status, work }: NodeObservation, nowMs: num
   const isFailing = repair.sweep_failed > 0 && status?.caught_up !== true;
   return detected(
     ...tasks.map(({ name, state }) => state === 'failed' && own('task-failed', `has stopped "${name}".`)),
+    ...tasks.map(({ name, state, failing_seconds: seconds = 0, last_error: error }) => {
+      const text = `has failed at "${name}" for over an hour: ${error?.reason ?? ''}`;
+      return state !== 'failed' && seconds >= FAILING_SECONDS_MAX && own('task-failing', text);
+    }),
     isFailing && own('repair-failing', `could not rebuild ${counted(repair.sweep_failed, 'shard')}.`),
     copies.held !== '' && own('backup-failing', `cannot back up its metadata: ${copies.held}`),
     keptFindingOf(id, work.lifecycle?.unreplicated),
     scrub.damaged > 0 && own('shards-damaged', `found ${counted(scrub.damaged, 'damaged shard')}.`),
-    isOlder(scrub.completed, SCRUB_AGE_MAX_MS, nowMs) &&
-      own('scrub-late', `completed its last scrub on ${scrub.completed.slice(0, 10)}.`),
+    scrubFindingOf(id, work, nowMs),
   );
+}
+
+/** Releases up to 0.8.0 report neither the period nor whether scrubs are disabled. */
+function scrubFindingOf(
+  id: NodeObservation['id'],
+  { scrub, disabled = [] }: ReplyOf<'AdminMaintenance'>,
+  nowMs: number,
+): Detection | false {
+  if (disabled.includes('scrub')) return false;
+  const { started, completed, period_seconds: period = Infinity } = scrub;
+  const last =
+    completed === ''
+      ? 'has never completed a scrub'
+      : `completed its last scrub on ${completed.slice(0, 10)}`;
+  const limitMs = Math.max(SCRUB_AGE_MAX_MS, SCRUB_PERIODS_MAX * period * 1000);
+  if (completed < started && isOlder(started, limitMs, nowMs))
+    return finding('scrub-overdue', [id], `Node ${id} ${last}, and began one on ${started.slice(0, 10)}.`);
+  return isOlder(completed, SCRUB_AGE_MAX_MS, nowMs) && finding('scrub-late', [id], `Node ${id} ${last}.`);
+}
+
+export function disabledTasksOf(nodes: readonly NodeObservation[]): readonly Detection[] {
+  return Object.entries(TASK_SWITCHES).flatMap(([task, setting]) => {
+    const ids = nodes
+      .filter(({ work }) => work !== 'silent' && work?.disabled?.some((one) => one === task) === true)
+      .map(({ id }) => id);
+    const text = `The setting ${setting} is false on ${nodeList(ids)}. To enable the task, run "predastore config set ${setting} true".`;
+    return ids.length === 0 ? [] : finding('task-disabled', ids, text);
+  });
 }
 
 function keptFindingOf(id: NodeObservation['id'], versions = 0): Detection | false {

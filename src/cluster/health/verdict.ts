@@ -15,13 +15,20 @@ import { diskFailureLimits, diskFaultsOf, mirrorLimits, unfinishedMirrorsOf } fr
 import { eventFindingsOf, type EventReport } from './event-findings.ts';
 import { declareFindings, detected, findingsOf, general, reasonsOf, type Detection } from './findings.ts';
 import { fullStorageFaultsOf, lowSpaceOf, refusedShardsOf, unusableSpaceOf } from './full-storage.ts';
+import { memberAdvice } from './member-advice.ts';
 import { nodeFindingsOf } from './node-findings.ts';
 import { counted, MEMBERS_CHANGING, nodeList, REPLICA_BEHIND } from './phrases.ts';
+import { protectionFindingsOf } from './protection-findings.ts';
 import { reachabilityOf, type Reachability } from './reachability.ts';
 import { shardOutageOf } from './shard-outage.ts';
 import { serviceFaultsOf, shardStateOf, unconfirmedMovesOf, type NodeObservation } from './shard-state.ts';
 import { laggingReplica, slownessOf, tooSlow } from './slow-nodes.ts';
-import { reencodingFindingsOf, replicationFindingsOf, taskFindingsOf } from './task-findings.ts';
+import {
+  disabledTasksOf,
+  reencodingFindingsOf,
+  replicationFindingsOf,
+  taskFindingsOf,
+} from './task-findings.ts';
 
 export type Health = ReplyOf<'AdminHealth'>;
 export type Membership = ReplyOf<'AdminMembership'>;
@@ -143,6 +150,8 @@ export function healthOf(observed: Observations, nowMs: number): Health {
     ...nodeFindingsOf([...nodes, ...gateways], nowMs),
     ...nodes.filter(without('storage-full')).flatMap(lowSpaceOf),
     ...nodes.flatMap((node) => [...taskFindingsOf(node, nowMs), ...replicationFindingsOf(node, nowMs)]),
+    ...protectionFindingsOf([...nodes, ...gateways]),
+    ...disabledTasksOf(nodes),
     ...reencodingFindingsOf(nodes, health.caught_up),
     ...eventFindingsOf(events, nowMs),
     ...unusableSpaceOf(health),
@@ -565,21 +574,4 @@ function crowdingFaultsOf({ id, status }: NodeObservation): readonly Detection[]
 
 function objectsAre(count: number): string {
   return `${counted(count, 'object')} ${count === 1 ? 'is' : 'are'}`;
-}
-
-/** Tells the operator what a silent node means for the metadata members, and names the command for it. */
-function memberAdvice(nodes: readonly NodeObservation[]): readonly string[] {
-  const members = [...new Set(nodes.flatMap(({ status }) => status?.metadata_members ?? []))];
-  const silent = nodes.filter(({ status }) => status === undefined).map(({ id }) => id);
-  const [first, second] = members;
-  if (first === undefined || silent.length === 0) return [];
-  if (second !== undefined) return silent.filter((id) => members.includes(id)).map(replacementOf);
-  if (silent.includes(first)) return [];
-  return [
-    `Node ${first} is the only metadata member. If it restarts now, it may wait for ${nodeList(silent)}, or for "predastore node start-alone".`,
-  ];
-}
-
-function replacementOf(id: number): string {
-  return `Node ${id} is a metadata member. If it is permanently lost, replace its machine with "predastore node replace ${id} --force". "predastore metadata remove ${id} --force" takes only that role from it, and may need a spare node.`;
 }

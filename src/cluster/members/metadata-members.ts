@@ -85,7 +85,7 @@ export class MetadataMembers {
     const members = new MetadataMembers(parts, await StreamAdmin.open(connection));
     participant.metadata = metadata;
     if (layout.config.nats.urls.length > 0) return members;
-    const startTask = (name: string, step: TaskOptions['step']): Task =>
+    const startTask = (name: TaskOptions['name'], step: TaskOptions['step']): Task =>
       new Task({
         ...followingRecord(layout),
         name,

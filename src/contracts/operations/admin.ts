@@ -8,6 +8,7 @@ import { diskStatus, mirrorsStatus } from '../disk-status.ts';
 import { metadataPace, shardPeers } from '../pace-status.ts';
 import { blockedPorts, unreachableNodes, unreachablePorts } from '../peer-ports.ts';
 import { reencodingStatus } from '../reencoding-status.ts';
+import { accessLogProblem, protectionStatus } from '../protection-status.ts';
 import { counter, dictionary, flag, integer, list, number, object, oneOf, text } from '../shape.ts';
 import { findings, machineChecks } from '../findings.ts';
 import { deletionHolds } from '../deletion-holds.ts';
@@ -183,6 +184,7 @@ export const adminStatus = operation('AdminStatus', {
     ).optional(),
     webhooks: counter('Webhooks in its metadata view; absent if there are none.').optional(),
     has_event_targets: flag('True if a bucket in its metadata view sends events.').optional(),
+    ...protectionStatus,
     removes_accounts: flag('True if it takes part in the removal of Spinifex accounts.').optional(),
     node_status_problem: text(
       1024,
@@ -382,6 +384,7 @@ export const adminMembership = operation('AdminMembership', {
           text(1024),
           'Where the configuration of the gateway disagrees with the cluster, and pending restarts.',
         ).optional(),
+        access_log_problem: accessLogProblem,
       }),
       'The gateways without storage. Absent if there are none, or the files have `[[host]]` entries.',
     ).optional(),

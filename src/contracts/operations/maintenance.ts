@@ -68,6 +68,9 @@ const task = object({
   ),
   runs: counter('Steps that have ended.'),
   failures: counter('Failures since the task started.'),
+  failing_seconds: counter(
+    'For how long all its steps have failed. Absent if they have not, or if that needs no `task-failing`.',
+  ).optional(),
   progress: text(TASK_TEXT_MAX, 'How far the work is.').optional(),
   last_error: object({
     time: text(64, 'When it happened. ISO 8601.'),
@@ -76,6 +79,15 @@ const task = object({
 });
 
 const STARTABLE_TASKS = ['repair', 'scrub', 'orphans', 'lifecycle', 'copies'] as const;
+
+/** The setting that enables each of them. */
+export const TASK_SWITCHES: Readonly<Record<(typeof STARTABLE_TASKS)[number], string>> = {
+  repair: 'repair.enabled',
+  scrub: 'scrub.enabled',
+  orphans: 'orphans.enabled',
+  lifecycle: 'lifecycle.enabled',
+  copies: 'metadata_copies.enabled',
+};
 
 export const adminMaintenance = operation('AdminMaintenance', {
   kind: 'change',
@@ -115,6 +127,7 @@ export const adminMaintenance = operation('AdminMaintenance', {
         bytes_per_second: number([0, 9007199254740991], 'Read rate.'),
         started: text(64, 'When the pass began. ISO 8601; empty: never.'),
         completed: text(64, 'When the last pass ended. ISO 8601; empty: never.'),
+        period_seconds: counter('The time that a routine pass is meant to take at most.').optional(),
       },
       'Shard verification.',
     ),

@@ -214,7 +214,12 @@ export const listSnapshotSchedules = operation('ListSnapshotSchedules', {
   action: 's3:ListSnapshots',
   errors: ['AccessDenied', 'InvalidArgument', 'ServiceUnavailable'],
   replyDocument: 'ListSnapshotSchedulesResult',
-  request: { ContinuationToken: continuationToken.query('continuation-token').optional() },
+  request: {
+    ContinuationToken: continuationToken.query('continuation-token').optional(),
+    CheckAccess: flag('Also checks whether the creator of each schedule still has access.')
+      .query('check-access')
+      .optional(),
+  },
   reply: {
     Schedules: list(
       SCHEDULES_PER_ACCOUNT_MAX,
@@ -230,6 +235,7 @@ export const listSnapshotSchedules = operation('ListSnapshotSchedules', {
         LastSnapshot: number.optional(),
         ErrorCode: text(64, 'Set if the last run failed completely or in part.').optional(),
         ErrorMessage: text(1024, 'The cause of that failure.').optional(),
+        AccessProblem: text(1024, 'With CheckAccess: why the next run will be denied.').optional(),
       }),
       'By owner and name.',
     ).wrapping('Schedule'),

@@ -4,6 +4,7 @@
 // kept as bytes, so that the garbage collector does not copy them. A file that logrotate has moved is created
 // again within seconds. If the reader is too slow, lines are dropped and counted; no request waits for its
 // line. On a disk of the node, lines that would take the metadata's room are dropped too.
+// `problem` says why lines are missing, until the output takes them again.
 
 import { createWriteStream, type WriteStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
@@ -26,6 +27,8 @@ const FILE_MODE = 0o640;
 const UNWRITTEN_BYTES_MAX = 16 * 1024 * 1024;
 const LOOK_MS = 5_000;
 const NOTICE_INTERVAL_MS = 10 * 60_000;
+/** An output that takes only some of the lines must not look sound between two losses. */
+const LOSS_SHOWN_MS = 30_000;
 const GATHER_MS = 1_000;
 const GATHERED_BYTES_MAX = 256 * 1024;
 /** The maximum UTF-8 size of one UTF-16 code unit. */
@@ -48,6 +51,9 @@ export class JsonLines {
   #lines = 0;
   #look: Timer | undefined;
   #gathering: Timer | undefined;
+  #openProblem: string | undefined;
+  /** The last loss of lines from an open output, on the monotonic clock. */
+  #loss: { readonly reason: string; readonly atMs: number; hasWrittenSince: boolean } | undefined;
 
   constructor(options: JsonLinesOptions) {
     this.#options = options;
@@ -57,6 +63,13 @@ export class JsonLines {
     );
     this.#output = options.path === STANDARD_OUTPUT ? standardOutput() : this.#open();
     if (options.path !== STANDARD_OUTPUT) this.#lookLater();
+  }
+
+  get problem(): string | undefined {
+    const loss = this.#loss;
+    const isOver =
+      loss?.hasWrittenSince === true && this.#options.clock.monotonicMs() - loss.atMs > LOSS_SHOWN_MS;
+    return this.#openProblem ?? (isOver ? undefined : loss?.reason);
   }
 
   add(record: AccessRecord): void {
@@ -84,20 +97,35 @@ export class JsonLines {
     this.#gathered = undefined;
     this.#bytes = this.#lines = 0;
     if (bytes === undefined) return;
-    if (!this.#offer(bytes)) this.#dropped.add(lines);
+    const output = this.#output;
+    const obstacle = this.#obstacleTo(bytes.length);
+    if (obstacle !== undefined) {
+      this.#noteLoss(lines, obstacle);
+    } else if (output instanceof LogOutput) {
+      output.write(bytes.toString());
+      this.#noteWritten();
+    } else {
+      // The stream reports the cause of a failed write as an error event.
+      output.write(bytes, (error) => (error ? this.#dropped.add(lines) : this.#noteWritten()));
+    }
   }
 
-  #offer(bytes: Buffer): boolean {
+  /** If there is none, this takes the room for the bytes. */
+  #obstacleTo(bytes: number): string | undefined {
     const output = this.#output;
-    if (output instanceof LogOutput) {
-      if (output.isBehind) return false;
-      output.write(bytes.toString());
-      return true;
-    }
-    const isWritable = !output.destroyed && output.writableLength <= UNWRITTEN_BYTES_MAX;
-    if (!isWritable || !this.#takeRoom(bytes.length)) return false;
-    output.write(bytes);
-    return true;
+    if (output instanceof LogOutput)
+      return output.isBehind ? 'the reader of its standard output is too slow' : undefined;
+    if (output.writableLength > UNWRITTEN_BYTES_MAX) return 'its disk is too slow';
+    return output.destroyed || this.#takeRoom(bytes) ? undefined : 'its disk is nearly full';
+  }
+
+  #noteLoss(lines: number, reason: string): void {
+    this.#dropped.add(lines);
+    this.#loss = { reason, atMs: this.#options.clock.monotonicMs(), hasWrittenSince: false };
+  }
+
+  #noteWritten(): void {
+    if (this.#loss !== undefined) this.#loss.hasWrittenSince = true;
   }
 
   #takeRoom(bytes: number): boolean {
@@ -116,9 +144,16 @@ export class JsonLines {
   #open(): WriteStream {
     const { path, logger } = this.#options;
     const file = createWriteStream(path, { flags: 'a', mode: FILE_MODE });
-    file.on('error', (error) =>
-      logger.error('the access log cannot be written', { path, reason: error.message }),
-    );
+    let isOpen = false;
+    file.on('open', () => {
+      isOpen = true;
+      this.#openProblem = undefined;
+    });
+    file.on('error', ({ message: reason }) => {
+      logger.error('the access log cannot be written', { path, reason });
+      if (isOpen) this.#noteLoss(0, reason);
+      else this.#openProblem = reason;
+    });
     return file;
   }
 

@@ -27,10 +27,17 @@ const EVICTED_SHARE = 1 / 16;
 const QUEUE_BYTES = 2048;
 const DELIVERIES_AT_ONCE = 4;
 const ID_BYTES = 8;
+const FAILING_LOGS_MAX = 1000;
 
 export interface LogQueuesOptions extends Runtime {
   readonly deliver: LogDelivery;
   readonly heldBytesMax?: number;
+}
+
+export interface FailingLog {
+  readonly bucket: string;
+  readonly target: string;
+  readonly reason: string;
 }
 
 interface Batch extends LogBatch {
@@ -56,6 +63,8 @@ export class LogQueues {
   readonly #options: LogQueuesOptions;
   readonly #heldBytesMax: number;
   readonly #queues = new Map<string, Queue>();
+  /** By the name of the bucket. An entry outlasts the lines that were given up. */
+  readonly #failing = new Map<string, FailingLog>();
   readonly #limiter = new Limiter(DELIVERIES_AT_ONCE, Infinity);
   readonly #failures: CounterMetric;
   readonly #dropped: CounterMetric;
@@ -94,6 +103,15 @@ export class LogQueues {
     if (this.#openBytes >= this.#heldBytesMax * OPEN_SHARE)
       for (const one of this.#queues.values()) this.#deliverEarly(one);
     if (this.#heldBytes > this.#heldBytesMax) this.#evict();
+  }
+
+  /**
+   * The logs that were refused twice in a row or have lost lines, and have not been delivered since. Those
+   * for which `isWanted` is false are forgotten.
+   */
+  failingLogs(isWanted: (log: FailingLog) => boolean): readonly FailingLog[] {
+    for (const [bucket, log] of this.#failing) if (!isWanted(log)) this.#failing.delete(bucket);
+    return [...this.#failing.values()];
   }
 
   /** Tries to deliver every line that has been added. */
@@ -178,11 +196,19 @@ export class LogQueues {
     if (queue.refusal !== undefined)
       this.#options.logger.info('a bucket log is delivered again', namesOf(queue));
     queue.refusal = undefined;
+    if (this.#failing.get(queue.source.name)?.target === queue.logging.TargetBucket)
+      this.#failing.delete(queue.source.name);
+  }
+
+  #noteFailing(queue: Queue, reason: string): void {
+    const { bucket, target } = namesOf(queue);
+    if (this.#failing.size < FAILING_LOGS_MAX) this.#failing.set(bucket, { bucket, target, reason });
   }
 
   #noteFailure(queue: Queue, error: unknown): void {
     const { code } = s3ErrorOf(error);
     this.#failures.add(1, { code });
+    if (queue.refusal !== undefined) this.#noteFailing(queue, `it is refused with ${code}`);
     if (queue.refusal === code) return;
     queue.refusal = code;
     this.#options.logger.warn('an access log was not delivered', {
@@ -207,6 +233,10 @@ export class LogQueues {
     for (const queue of new Set([...refused, ...queues])) {
       if (isEnough()) return;
       this.#seal(queue);
+      this.#noteFailing(
+        queue,
+        queue.refusal === undefined ? 'the target is too slow' : `it is refused with ${queue.refusal}`,
+      );
       while (queue.batches.length > 0 && !isEnough()) this.#dropOldest(queue);
       this.#removeIfEmpty(queue);
     }

@@ -4,9 +4,11 @@
 import { bucketLogWriter } from './bucket-logs.ts';
 import { JsonLines } from './json-lines.ts';
 import { LogQueues } from './log-queues.ts';
+import { logStatusOf } from './log-status.ts';
 import { answerFlushRequests, FLUSH_LIMIT_MS, flushPeers, type Peers } from './peer-flush.ts';
 import type { AccessSink } from './service-calls.ts';
 import { createSnapshotBuckets } from '../../objects/buckets/snapshot-buckets.ts';
+import type { StatusFields } from '../../cluster/node-status.ts';
 import type { LogDelivery } from '../../contracts/access-log.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
@@ -30,6 +32,7 @@ export interface AccessLog extends AccessSink {
   deliverWith(delivery: LogDelivery): void;
   /** Delivers the logs of buckets now. */
   flush(): Promise<void>;
+  status(): StatusFields;
   stop(): Promise<void>;
 }
 
@@ -76,6 +79,7 @@ export function openAccessLog({ file, metadata, peers }: AccessLogPlan, runtime:
       deliver = delivery;
     },
     flush,
+    status: () => logStatusOf(json, queues, metadata),
     stop: async () => {
       await Promise.all([json?.stop(), flush(), settledWithin(clock, FLUSH_LIMIT_MS, flushCluster())]);
       stopAnswering?.();

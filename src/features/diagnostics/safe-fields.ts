@@ -18,8 +18,10 @@ const NODE_STATUS = fields(
   node_status_problem ring_epoch shards_missing shards_unchecked shards_unplaced lowest_parity
   node_failures_tolerated write_failures_tolerated shards_to_move shards_to_restore disk_failures_tolerated
   shards_to_spread shards_without_room lost_objects unavailable_objects critical_domains
-  unreadable_kms_keys`,
+  unreadable_kms_keys access_log_problem`,
   {
+    failing_bucket_logs: fields('count bucket target reason'),
+    failing_schedules: fields('count owner name reason'),
     disks: fields(`disk path state kind problem held capacity_bytes used_bytes free_bytes shards live_bytes
   waiting_bytes waiting_seconds dead_bytes due_bytes due_seconds stuck_bytes reserved_bytes shortfall_bytes file_system
   near_full_bytes refusal
@@ -77,7 +79,7 @@ const ACCOUNT_REMOVALS = fields('omitted', {
 export const STATUS = fields('natsProblem hasConfig', {
   nodes: fields('id ready condition host endpoint role unseen pid freeFraction', {
     status: NODE_STATUS,
-    gateway: fields('version commit config_conflicts'),
+    gateway: fields('version commit config_conflicts access_log_problem'),
   }),
   health: HEALTH,
   membership: fields('', { nodes: fields('node state domain') }),
@@ -91,7 +93,7 @@ export const DOCTOR = fields('', { checks: fields('node check result detail reme
 /** `predastore tasks --json` */
 export const TASKS = fields('', {
   nodes: fields('node problem', {
-    tasks: fields('name state runs failures progress', { last_error: fields('time reason') }),
+    tasks: fields('name state runs failures failing_seconds progress', { last_error: fields('time reason') }),
     queue: fields('limit_bytes_per_second', {
       work: fields(
         `kind priority running waiting limited_by obstacle moved_bytes remaining_shards remaining_objects

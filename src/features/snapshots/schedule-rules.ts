@@ -52,17 +52,18 @@ export function lastRunOf(schedule: ScheduleRecord, all: readonly SnapshotRecord
   return isLater ? { at: newest.created, snapshot: newest.number } : lastRun;
 }
 
-/** Whether a run has been due for longer than any working cluster needs. */
+/** Whether a run has been due for longer than any working cluster needs, or than `afterMs`. */
 export function isOverdue(
   { changed, intervalSeconds }: ScheduleRecord,
   lastRun: ScheduleRun | undefined,
   nowMs: number,
+  afterMs = OVERDUE_AFTER_MS,
 ): boolean {
   // A wrong clock may have dated either of them in the future.
   const pastMs = (time: string): number =>
     Date.parse(time) > nowMs + 2 * CLOCK_DIFFERENCE_MAX_MS ? 0 : Date.parse(time);
   const nextMs = lastRun === undefined ? 0 : pastMs(lastRun.at) + intervalSeconds * 1000;
-  return nowMs > Math.max(nextMs, pastMs(changed)) + OVERDUE_AFTER_MS;
+  return nowMs > Math.max(nextMs, pastMs(changed)) + afterMs;
 }
 
 /**

@@ -17,8 +17,9 @@ import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
 import { isRefusal } from '../../s3/service/access/current-view.ts';
 import { definedFields } from '../../s3/service/handler.ts';
-import { operatorCaller, tenantCaller, type SnapshotCaller } from './caller.ts';
+import type { SnapshotCaller } from './caller.ts';
 import { deleteSnapshot, lockDaysOf, lockLimitMessage } from './locks.ts';
+import { CREATOR_REVOKED, creatorAsCaller } from './schedule-creator.ts';
 import { expiredSnapshots, holdLimitChanges, isDue } from './schedule-rules.ts';
 import type { SnapshotService } from './snapshot-parts.ts';
 import { takeSnapshot } from './take-snapshot.ts';
@@ -27,8 +28,6 @@ import type { FeatureContext } from '../feature.ts';
 const CHECK_INTERVAL_MS = 5_000;
 /** A lowered retention takes effect over several runs, so that it does not delay other schedules. */
 const DELETIONS_PER_RUN_MAX = 100;
-/** If a role's session created the schedule, each run gets a session like it. */
-const RUN_SESSION_SECONDS = 3_600;
 
 type RunnerParts = SnapshotService & Pick<FeatureContext, 'time' | 'gate'>;
 
@@ -102,7 +101,7 @@ export class ScheduleRunner {
   async #run(schedule: ScheduleRecord): Promise<void> {
     if (!this.#isDue(schedule)) return;
     if (this.#current(schedule)?.creator?.revoked === true) {
-      const problem = deniedBecause('The creator of the schedule was revoked. Create it again.');
+      const problem = deniedBecause(CREATOR_REVOKED);
       await this.#record(
         schedule,
         runOf({ at: new Date(this.#parts.time.latestMs()).toISOString(), problem }),
@@ -110,7 +109,7 @@ export class ScheduleRunner {
       );
       throw problem;
     }
-    const caller = await this.#callerOf(schedule);
+    const caller = await creatorAsCaller(this.#parts, schedule, this.#stopping.signal);
     const taken = await this.#take(schedule, caller);
     // Of several nodes that were refused, only the one that records the run applies the retention.
     await this.#record(schedule, runOf(taken), taken.snapshot === undefined);
@@ -186,19 +185,6 @@ export class ScheduleRunner {
         throw new RunSuperseded();
       return { ...before, lastRun };
     });
-  }
-
-  async #callerOf({ account, name, creator }: ScheduleRecord): Promise<SnapshotCaller> {
-    if (creator === undefined) return operatorCaller(account);
-    const { role, holder, ...caller } = creator;
-    const request = { account, durationSeconds: RUN_SESSION_SECONDS, isFinalized: holder !== undefined };
-    const session = role && (await this.#parts.sessions.issueSession({ ...request, role }));
-    const token = session && { sessionToken: session.credential.sessionToken };
-    const successor = this.#parts.userKeys.successorOf(account, caller.principalArn ?? '');
-    const rotated = successor !== undefined && { principalArn: successor };
-    const context = { requestId: `schedule ${name}`, accountId: account, ...caller, ...token, ...rotated };
-    const call = { operation: 'CreateSnapshot', context, parameters: {}, signal: this.#stopping.signal };
-    return tenantCaller(this.#parts, call);
   }
 
   #report(code: string, fields: Readonly<Record<string, unknown>>): void {

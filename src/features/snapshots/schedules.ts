@@ -5,6 +5,7 @@
 // buckets of a schedule that it replaces or deletes.
 
 import type { RequestOrigin } from '../../base/core/request-origin.ts';
+import type { OperationCall } from '../../net/bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { deniedBecause, invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
@@ -24,6 +25,7 @@ import { decodeToken, encodeToken } from '../../s3/service/listing/listing.ts';
 import { counted } from '../../base/core/amounts.ts';
 import { controls, requireOnAll, type SnapshotCaller } from './caller.ts';
 import { lockDaysOf, lockLimitMessage } from './locks.ts';
+import { accessProblemOf } from './schedule-creator.ts';
 import { isOverdue, lastGivenUp, lastRunOf, revokedIfOf } from './schedule-rules.ts';
 import { namesIn, resolveScope } from './scope.ts';
 import type { SnapshotService } from './snapshot-parts.ts';
@@ -65,8 +67,7 @@ export async function putSchedule(
       lockSeconds: request.LockSeconds,
       creator,
       after: before === undefined ? (all.at(-1)?.number ?? 0) : lastGivenUp(before, names, all, exists),
-      // A schedule whose run took no snapshot is tried again at once.
-      lastRun: before?.lastRun?.snapshot === undefined ? undefined : before.lastRun,
+      lastRun: runToKeep(before?.lastRun),
     });
   });
   if (caller.call !== undefined && creator?.holder !== undefined) {
@@ -79,6 +80,14 @@ export async function putSchedule(
     }
   }
   return {};
+}
+
+/**
+ * A schedule whose run took no snapshot is tried again at once. The failure of a run says nothing about the
+ * replacement, whose buckets and permissions have just been checked.
+ */
+function runToKeep(run: ScheduleRun | undefined): ScheduleRun | undefined {
+  return run?.snapshot === undefined ? undefined : { at: run.at, snapshot: run.snapshot };
 }
 
 async function requireRunnable(
@@ -196,7 +205,8 @@ function standIn(account: string, name: string): BucketRecord {
 export async function listSchedules(
   parts: SnapshotService,
   caller: SnapshotCaller,
-  { ContinuationToken: token = '' }: Readonly<RequestOf<'ListSnapshotSchedules'>>,
+  { ContinuationToken: token = '', CheckAccess: checks }: Readonly<RequestOf<'ListSnapshotSchedules'>>,
+  { signal }: OperationCall,
 ): Promise<ReplyOf<'ListSnapshotSchedules'>> {
   const { schedules, catalog, allBuckets } = parts.snapshots;
   const after = token === '' ? '' : decodeToken(token);
@@ -209,11 +219,12 @@ export async function listSchedules(
   const snapshots = catalog.viewedAll();
   const visible: Described[] = [];
   for (const schedule of page) {
-    const refusals = bucketsOf(caller, schedule, buckets).map((one) =>
-      caller.refusal('s3:ListSnapshots', one),
-    );
-    if ((await Promise.all(refusals)).every((refusal) => refusal === undefined))
-      visible.push(described(schedule, snapshots, parts.time.latestMs()));
+    const covered = bucketsOf(caller, schedule, buckets);
+    const refusals = await Promise.all(covered.map((one) => caller.refusal('s3:ListSnapshots', one)));
+    if (refusals.some((refusal) => refusal !== undefined)) continue;
+    const problem = checks === true ? await accessProblemOf(parts, schedule, covered, signal) : undefined;
+    const entry = described(schedule, snapshots, parts.time.latestMs());
+    visible.push(problem === undefined ? entry : { ...entry, AccessProblem: problem });
   }
   const last = rest.length > page.length ? page.at(-1) : undefined;
   return { Schedules: visible, ...(last && { ContinuationToken: encodeToken(cursorOf(last)) }) };

@@ -7,6 +7,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
 import type { Feature, FeatureContext } from '../feature.ts';
+import { failingSchedules } from './failing-schedules.ts';
 import { snapshotOperations } from './operations.ts';
 import { ScheduleRunner } from './schedule-runner.ts';
 import type { SnapshotParts, SnapshotService } from './snapshot-parts.ts';
@@ -17,8 +18,14 @@ export function startSnapshots({ config, metadata, restorer, time, gate }: Featu
   const own = { snapshots: snapshotParts(metadata), restorer, maxSnapshotLockDays };
   const partsOf = (service: ServiceParts): SnapshotService => ({ ...service, ...own });
   const logger = runtime.logger.child({ part: 'schedules' });
+  const startedMs = runtime.clock.monotonicMs();
   const feature = {
     handlers: (service) => snapshotOperations(partsOf(service)),
+    status: () =>
+      failingSchedules(own.snapshots, {
+        nowMs: time.latestMs(),
+        uptimeMs: runtime.clock.monotonicMs() - startedMs,
+      }),
     afterServing: (service) =>
       new ScheduleRunner({ ...partsOf(service), time, gate }, { ...runtime, logger }),
   } satisfies Feature;

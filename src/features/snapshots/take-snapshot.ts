@@ -17,6 +17,7 @@ import { resolveScope, type ResolvedScope } from './scope.ts';
 import type { SnapshotService } from './snapshot-parts.ts';
 
 const TRIES_MAX = 8;
+export const NO_BUCKET = 'There is no bucket to take a snapshot of.';
 
 export interface SnapshotOrder {
   /** Undefined: all buckets. */
@@ -44,7 +45,7 @@ export async function takeSnapshot(
   for (let tries = 0; tries < TRIES_MAX; tries += 1) {
     const { buckets, problem } = scope;
     if (problem !== undefined && (order.schedule === undefined || buckets.length === 0)) throw problem;
-    if (buckets.length === 0) throw invalidRequest('There is no bucket to take a snapshot of.');
+    if (buckets.length === 0) throw invalidRequest(NO_BUCKET);
     const snapshot = await commit(parts, caller, order, buckets);
     scope = await resolve();
     const included = new Set(buckets.map(({ id }) => id));

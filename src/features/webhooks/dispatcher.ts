@@ -66,7 +66,7 @@ export class WebhookDispatcher {
     return this.#parts.table.list().length === 0;
   }
 
-  #taskOf(name: string, signal: AbortSignal, step: TaskOptions['step']): Task {
+  #taskOf(name: TaskOptions['name'], signal: AbortSignal, step: TaskOptions['step']): Task {
     const { clock, logger } = this.#parts;
     const onFailure = warnOfFailure(logger, 'delivering to webhooks was interrupted');
     return new Task({ name, clock, signal, step, intervalMs: AFTER_FAILURE_MS, onFailure });

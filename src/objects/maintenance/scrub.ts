@@ -49,6 +49,7 @@ export interface ScrubReport extends ScrubCheckpoint {
   readonly running: boolean;
   readonly shardsInStore: number;
   readonly bytesPerSecond: number;
+  readonly periodMs: number;
 }
 
 export class Scrub {
@@ -100,6 +101,7 @@ export class Scrub {
       running: this.#running,
       shardsInStore: this.#shardsInStore,
       bytesPerSecond: this.#pace.bytesPerSecond,
+      periodMs: this.#limits.periodMs,
     };
   }
 

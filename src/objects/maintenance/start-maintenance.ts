@@ -103,11 +103,12 @@ function listTasks(clock: Clock): NonNullable<ReplyOf<'AdminMaintenance'>['tasks
   return tasksOf(clock)
     .sort((one, other) => Number(one.name > other.name) - Number(one.name < other.name))
     .slice(0, TASKS_LISTED_MAX)
-    .map(({ name, state, runs, failures, progress, lastError }) => ({
+    .map(({ name, state, runs, failures, failingMs, progress, lastError }) => ({
       name,
       state,
       runs,
       failures,
+      ...(failingMs !== undefined && { failing_seconds: Math.floor(failingMs / 1000) }),
       ...(progress !== undefined && { progress: progress.slice(0, TASK_TEXT_MAX) }),
       ...(lastError !== undefined && {
         last_error: {
@@ -172,6 +173,7 @@ function replyOf(
       bytes_per_second: scrub.bytesPerSecond,
       started: timeText(scrub.startedMs),
       completed: timeText(scrub.completedMs),
+      period_seconds: Math.ceil(scrub.periodMs / 1000),
     },
     orphans: {
       running: orphans.running,

@@ -17,6 +17,7 @@ import { NodeCalls, allPages, withCalls } from './node-calls.ts';
 import { policyWord, readPolicyFile } from './policy-file.ts';
 import { findPublicEndpoint } from './public-endpoint.ts';
 import { keptKeyLines, warnOfSilentNodes } from './revocation-notes.ts';
+import { warnOfStoppedSchedules } from './stopped-schedules.ts';
 import { exportLine } from './shell-lines.ts';
 import { timeIn, timeWords } from '../values/times.ts';
 
@@ -36,6 +37,7 @@ export function key(input: Input<typeof KEY>): Promise<number> {
     const asked = { ...input, id: args[0] ?? '', account, access, label: await accountLabels(calls) };
     if (subcommand !== 'list' && subcommand !== 'add') await checkAccount(calls, input);
     await { list, add: create, show, limit, remove: revoke }[subcommand](calls, asked);
+    if (subcommand === 'limit' || subcommand === 'remove') await warnOfStoppedSchedules(calls);
     return 0;
   });
 }

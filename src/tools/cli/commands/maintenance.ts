@@ -2,6 +2,7 @@
 // `tasks start NAME` starts it now.
 
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import { TASK_SWITCHES } from '../../../contracts/operations/maintenance.ts';
 import { counted } from '../../../base/core/amounts.ts';
 import type { TASKS_START, TASKS_STATUS } from '../declarations/tasks.ts';
 import type { Input } from '../input.ts';
@@ -12,13 +13,6 @@ import { withCalls } from './node-calls.ts';
 type Task = 'repair' | 'scrub' | 'orphans' | 'lifecycle' | 'copies';
 
 const MIB = 1024 * 1024;
-const SWITCHES: Readonly<Record<Task, string>> = {
-  repair: 'repair.enabled',
-  scrub: 'scrub.enabled',
-  orphans: 'orphans.enabled',
-  lifecycle: 'lifecycle.enabled',
-  copies: 'metadata_copies.enabled',
-};
 
 export function taskStatus(input: Input<typeof TASKS_STATUS>): Promise<number> {
   return askNodes(input, {});
@@ -78,7 +72,7 @@ function isDisabled(task: Task, { disabled = [] }: ReplyOf<'AdminMaintenance'>):
 
 function warnOfDisabled(task: Task, node: number): void {
   printMessage(
-    `predastore: warning: node ${node} has started nothing, because the task is disabled. To enable it: predastore config set ${SWITCHES[task]} true`,
+    `predastore: warning: node ${node} has started nothing, because the task is disabled. To enable it: predastore config set ${TASK_SWITCHES[task]} true`,
   );
 }
 

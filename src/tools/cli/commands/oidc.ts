@@ -13,6 +13,7 @@ import { accountLabels, type AccountLabel } from './account-names.ts';
 import { changeSetting, fileValue, listValue, NONE, type Values } from './change-setting.ts';
 import { printOutcome, type NodeCalls, type Outcome } from './node-calls.ts';
 import { warnOfSilentNodes } from './revocation-notes.ts';
+import { warnOfStoppedSchedules } from './stopped-schedules.ts';
 import { secretIn } from './secret-input.ts';
 
 type Flags = Input<typeof OIDC>['flags'];
@@ -86,6 +87,7 @@ const ACTIONS: Readonly<Record<Input<typeof OIDC>['subcommand'], Action>> = {
   remove: async (calls, { account, issuer }) => {
     await calls.askAny('AdminRemoveOidcProvider', { account, issuer });
     await warnOfSilentNodes(calls);
+    await warnOfStoppedSchedules(calls);
     return { json: { removed: issuer, account }, lines: [`Removed ${issuer}. Its sessions have ended.`] };
   },
 };

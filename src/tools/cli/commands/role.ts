@@ -19,6 +19,7 @@ import { changeSetting, type Comparison, type Values } from './change-setting.ts
 import { allPages, withCalls, type NodeCalls } from './node-calls.ts';
 import { policyWord, readPolicyFile, readTrustPolicyFile } from './policy-file.ts';
 import { warnOfSilentNodes } from './revocation-notes.ts';
+import { warnOfStoppedSchedules } from './stopped-schedules.ts';
 import { periodIn, periodText, periodWords } from '../values/periods.ts';
 
 type Flags = Input<typeof ROLE>['flags'];
@@ -42,6 +43,7 @@ export function role(input: Input<typeof ROLE>): Promise<number> {
     const [result, lines] = await ACTIONS[subcommand](calls, target, settings, input);
     report(flags, result, lines);
     if (subcommand === 'remove' || subcommand === 'revoke-sessions') await warnOfSilentNodes(calls);
+    if (subcommand !== 'add' && subcommand !== 'show') await warnOfStoppedSchedules(calls);
     if (subcommand !== 'remove') for (const warning of result.warnings) warn(warning);
     return EXIT.ok;
   });
@@ -79,6 +81,7 @@ function revokeSessions(
     const reply = await calls.askAny('AdminRevokeSession', request);
     report(input.flags, reply, linesOf(reply));
     await warnOfSilentNodes(calls);
+    await warnOfStoppedSchedules(calls);
     return EXIT.ok;
   });
 }

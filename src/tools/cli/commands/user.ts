@@ -17,6 +17,7 @@ import { clientEndpointOf, clientSettingsOf, formatOf, FORMATS } from './client-
 import { allPages, withCalls, type NodeCalls } from './node-calls.ts';
 import { existingCaFile } from './public-endpoint.ts';
 import { keptKeyLines, warnOfSilentNodes } from './revocation-notes.ts';
+import { warnOfStoppedSchedules } from './stopped-schedules.ts';
 
 type User = ReplyOf<'AdminRemoveUser'>;
 type Flags = Input<typeof USER>['flags'];
@@ -62,6 +63,7 @@ function add(input: Input<typeof USER>, named: Named): Promise<number> {
       write: () => calls.askAny('AdminAddUser', request),
       compare: (namesakes, reply) => comparisonOf(namesakes, reply.user),
     });
+    if (update && !added.is_new_user) await warnOfStoppedSchedules(calls);
     if (update && added.is_new_user)
       printMessage(
         `predastore: warning: there was no user ${named.name} to update, so it was created. If the name is wrong: predastore user remove ${named.name} --account ${added.user.account}`,
@@ -189,6 +191,7 @@ async function remove(calls: NodeCalls, flags: Flags, named: Named): Promise<num
     ...keptKeyLines(removed.keys_to_review),
   ]);
   await warnOfSilentNodes(calls);
+  await warnOfStoppedSchedules(calls);
   warnOfGrants(removed, 'a later user of this name gets that access');
   if (removed.imported_key !== undefined && !(await recordsRemovals(calls)))
     printMessage(

@@ -2,9 +2,8 @@
 
 import { expect, test } from '@jest/globals';
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { readFileSync } from 'node:fs';
+import { expectRulesToPass, hasPromtool } from '../../../support/alerts.ts';
 
 const metricsIn = (file) => new Set(readFileSync(file, 'utf8').match(/predastore_[a-z_0-9]+/g));
 
@@ -18,8 +17,6 @@ test.each(['config/prometheus-rules.yml', 'config/grafana-dashboard.json'])(
   },
 );
 
-// Only promtool can evaluate alert rules, and Prometheus is not a requirement of the test suite.
-const hasPromtool = spawnSync('promtool', ['--version']).status === 0;
 (hasPromtool ? test : test.skip)('Prometheus accepts the alert rules', () => {
   const { status, stdout, stderr } = spawnSync(
     'promtool',
@@ -132,19 +129,3 @@ function alertCase(values, alerts) {
     );
   },
 );
-
-function expectRulesToPass(tests) {
-  const directory = mkdtempSync(join(tmpdir(), 'predastore-alerts-'));
-  const file = join(directory, 'tests.json');
-  writeFileSync(
-    file,
-    JSON.stringify({
-      rule_files: [resolve('config/prometheus-rules.yml')],
-      evaluation_interval: '10m',
-      tests,
-    }),
-  );
-  const { status, stdout, stderr } = spawnSync('promtool', ['test', 'rules', file], { encoding: 'utf8' });
-  rmSync(directory, { recursive: true });
-  expect({ status, said: stdout + stderr }).toEqual({ status: 0, said: expect.stringContaining('SUCCESS') });
-}

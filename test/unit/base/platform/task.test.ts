@@ -145,3 +145,22 @@ test('every scrape has the runs and failures of each task', async () => {
     'predastore_task_failures_total{task="checking_nats_server"} 1',
   ]);
 });
+
+test.each([
+  ['throws', 'compaction', () => Promise.reject(new Error('no')), 400],
+  ['notes its failures', 'compaction', (_count, task) => task.noteFailure('no'), 400],
+  ['has succeeded again', 'compaction', (count, task) => (count < 5 ? task.noteFailure('no') : undefined)],
+  ['has failed only twice', 'compaction', (count, task) => (count > 3 ? task.noteFailure('no') : undefined)],
+  ['only measures', 'measuring the disks', () => Promise.reject(new Error('no'))],
+])('for how long a task that %s has been failing', async (_what, name, step, failingMs = undefined) => {
+  const { clock, task } = started({ name, step, onFailure: () => undefined });
+  await clock.advance(450);
+  expect(task.status.failingMs).toBe(failingMs);
+});
+
+test('a task whose steps work for a long time before they fail is not failing', async () => {
+  const step = (_count, task, clock) => clock.sleep(3_600_000).then(() => task.noteFailure('no'));
+  const { clock, task } = started({ name: 'replication', step });
+  await clock.advance(5 * 3_600_000 + 1000);
+  expect(task.status).toMatchObject({ failures: 5, failingMs: undefined });
+});

@@ -49,6 +49,7 @@ const first = (fields) => ({ first: fields });
 const disk = (fields) => first({ disks: [{ ...DISK, ...fields }] });
 const site = (fields) => first({ replication: { ...SOUND.replication, state: 'copying', ...fields } });
 const classes = (...list) => ({ all: { storage_classes: list.map((one) => ({ ...CLASS, ...one })) } });
+const scrub = (fields) => ({ work: { scrub: { ...WORK.scrub, period_seconds: 30 * 86_400, ...fields } } });
 const peer = (node, percent) => ({ node, send_bytes_per_second: 1e6, send_waiting_percent: percent });
 const webhook = (days) => ({
   all: { webhooks: 1 },
@@ -115,6 +116,22 @@ const CASES = Object.entries({
     ['class-overflowing', classes({}, { name: 'STANDARD_IA', full_disks: 1, overflow: 'STANDARD' })],
     ['repair-failing', { first: { caught_up: false }, work: { repair: { sweep_failed: 2 } } }],
     ['backup-failing', { work: { copies: { held: 'no space' } } }],
+    ['task-failing', { work: { tasks: [{ name: 'a', state: 'waiting', failing_seconds: 3600 }] } }],
+    ['scrub-overdue', scrub({ started: inDays(-61) })],
+    ['scrub-overdue', scrub({ started: inDays(-61), completed: inDays(-70) })],
+    [
+      'schedule-failing',
+      first({ failing_schedules: { count: 2, owner: 'operator', name: 'a', reason: 'No.' } }),
+    ],
+    [
+      'bucket-log-failing',
+      first({ failing_bucket_logs: { count: 1, bucket: 'a', target: 'b', reason: 'no' } }),
+    ],
+    ['access-log-failing', first({ access_log_problem: 'ENOENT' })],
+    [
+      'access-log-failing',
+      { gateways: [{ node: 4, host: 'd', connected: true, access_log_problem: 'ENOENT' }] },
+    ],
     ['reencoding-stalled', first({ reencoding: { state: 'waiting', problem: 'Add a disk.' } })],
     ['replication-failed', site({ failed_versions: 1 })],
     ['replication-paused', site({ state: 'paused' })],
@@ -162,6 +179,7 @@ const CASES = Object.entries({
         },
       },
     ],
+    ['task-disabled', { work: { ...scrub({ started: inDays(-61) }).work, disabled: ['scrub', 'copies'] } }],
     ['shards-damaged', { work: { scrub: { damaged: 1, completed: '' } } }],
     ['scrub-late', { work: { scrub: { damaged: 0, completed: inDays(-61) } } }],
   ],
@@ -269,6 +287,10 @@ test.each([
   ['a burst of events', events({ unchecked_changes: 50_000, unchecked_seconds: 60, lost_events: [] })],
   ['a drop that was acknowledged', { ...dropping('overflow'), events: { lost_events: [] } }],
   ['a drop that an operator asked for', dropping('discarded')],
+  ['a node that has not begun a scrub', scrub({ started: '' })],
+  ['a first scrub within its period', scrub({ started: inDays(-100), period_seconds: 90 * 86_400 })],
+  ['a first scrub of release 0.8.0', scrub({ started: inDays(-100), period_seconds: undefined })],
+  ['a task that has just begun to fail', { work: { tasks: [{ name: 'a', failing_seconds: 3599 }] } }],
   ['a short outage of another site', site({ oldest: inDays(0) })],
   ['the nodes of one machine', { all: { critical_domains: ['a'] }, domains: ['a', 'a', 'a'] }],
 ])('%s needs no action', async (_name, fault) => {

@@ -42,10 +42,13 @@ test.each([
     log.add(RECORD);
     await parts.clock.advance(1000);
   }
+  expect(log.problem).toBe(isShared ? 'its disk is nearly full' : undefined);
   disk.availableBytes = 500 * MIB;
   await parts.clock.advance(5000);
   log.add(RECORD);
   await log.stop();
+  await parts.clock.advance(31_000);
+  expect(log.problem).toBeUndefined();
   const lines = (await readFile(path, 'utf8')).trim().split('\n');
   expect([lines.length, dropped]).toEqual([4 - lost, lost]);
 });

@@ -47,3 +47,29 @@ test('a target that keeps refusing costs bounded memory, for an hour, and no lin
   expect(await dropped()).toBe(1000);
   queues.close();
 });
+
+test('a log is failing from its second refusal until a delivery, also after its lines were given up', async () => {
+  const clock = new TestClock();
+  let isRefused = true;
+  const deliver = async () => {
+    if (isRefused) throw new S3Error('AccessDenied');
+  };
+  const runtime = { clock, random: systemRandom, logger: silentLogger, metrics: createMetrics() };
+  const queues = new LogQueues({ ...runtime, deliver });
+  const add = () => queues.add({ id: 'a', name: 'a', account: ACCOUNT }, { TargetBucket: 'logs' }, 'x');
+  const failingAfter = async (minutes) => {
+    await clock.advance(minutes * 60_000);
+    return queues.failingLogs(() => true);
+  };
+  const failing = [{ bucket: 'a', target: 'logs', reason: 'it is refused with AccessDenied' }];
+  add();
+  expect([await failingAfter(6), await failingAfter(5), await failingAfter(90)]).toEqual([
+    [],
+    failing,
+    failing,
+  ]);
+  isRefused = false;
+  add();
+  expect(await failingAfter(5)).toEqual([]);
+  queues.close();
+});

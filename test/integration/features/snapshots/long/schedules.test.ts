@@ -12,6 +12,7 @@ import { outcomeOf } from '../../../../support/service-bench.ts';
 import { silentLogger } from '../../../../../src/base/platform/log.ts';
 import { Revocations } from '../../../../../src/features/roles/revocations.ts';
 import { SCHEDULES } from '../../../../../src/features/snapshots/schedule-table.ts';
+import { failingSchedules } from '../../../../../src/features/snapshots/failing-schedules.ts';
 import { holdGate } from '../../../../support/open-gate.ts';
 
 jest.setTimeout(60_000);
@@ -53,6 +54,29 @@ async function run(moreHours) {
   for (let hour = 0; hour < moreHours; hour += 1) await service.tick(HOUR_MS);
 }
 
+const failing = (uptimeMs = DAY_MS) =>
+  failingSchedules(service.nodes[0].snapshots, { nowMs: service.nowMs, uptimeMs }).failing_schedules;
+
+test('a schedule that no node runs is failing, but not just after a start', async () => {
+  await put({ KeepCount: 10 });
+  await run(0);
+  await listed();
+  service.nowMs += HOUR_MS + 9 * 60_000;
+  expect(failing()).toBeUndefined();
+  service.nowMs += 2 * 60_000;
+  expect([failing(5000), failing()]).toMatchObject([undefined, { count: 1, name: 'hourly' }]);
+});
+
+test('a schedule that has left a bucket out is failing until it is replaced', async () => {
+  await put({ KeepCount: 10, Buckets: [tenant.a, tenant.b] });
+  await tenant.ask('DeleteBucket', { Bucket: tenant.b });
+  await run(0);
+  await listed();
+  expect(failing()).toMatchObject({ owner: tenant.account, reason: expect.stringContaining(tenant.b) });
+  await put({ KeepCount: 10 });
+  expect(failing()).toBeUndefined();
+});
+
 test('the schedule of a session outlasts it, and ends with all sessions of its role', async () => {
   const [{ plane, sessions, snapshots: parts }] = service.nodes;
   const role = await putRole(plane, tenant.account, allowing('s3:*'));
@@ -63,7 +87,10 @@ test('the schedule of a session outlasts it, and ends with all sessions of its r
   await put({ KeepCount: 10 }, session);
   expect(JSON.stringify(parts.schedules.viewedAll())).not.toContain(sessionToken);
   await run(1);
+  const checked = async () => (await tenant.ask('ListSnapshotSchedules', { CheckAccess: true })).Schedules[0];
+  expect(await checked()).not.toHaveProperty('AccessProblem');
   await changeRole(plane, role, { generation: 1 });
+  expect(await checked()).toHaveProperty('AccessProblem');
   await service.tick(HOUR_MS);
   expect(await hours()).toEqual([0, 1]);
   expect(await listed()).toMatchObject({ ErrorCode: 'AccessDenied' });

@@ -9,6 +9,7 @@ import type { Input } from '../../../input.ts';
 import { CommandError, EXIT, misuse } from '../../../command.ts';
 import { clusterAccess, type ClusterAccess } from '../../../commands/cluster-access.ts';
 import { NodeCalls } from '../../../commands/node-calls.ts';
+import { warnOfStoppedSchedules } from '../../../commands/stopped-schedules.ts';
 import { ACCESS } from '../../../shared-options.ts';
 import { journalDirectories } from '../../journal-directory.ts';
 import { shareServer } from '../../../cluster-selectors.ts';
@@ -58,6 +59,7 @@ export async function importIdentities(
       accepted,
       bucketsFromMinio,
     });
+    if (!isDryRun) await warnOfStoppedSchedules(calls);
   } finally {
     await calls.close();
   }

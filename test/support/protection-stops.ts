@@ -1,0 +1,34 @@
+// Says where each finding of src/node/feature-stops.ts and src/base/platform/task-stops.ts is tested.
+
+/** test/cluster/host/stopped-protections.test.ts causes these on one real node, in this order. */
+export const STOPS_ON_ONE_NODE = [
+  'schedule-failing',
+  'access-log-failing',
+  'bucket-log-failing',
+  'backup-failing',
+  'replication-paused',
+  'webhook-unusable',
+  'events-lost',
+  'scrub-overdue',
+];
+
+/** Why that test lacks the others. test/unit/cluster/health/findings.test.ts scripts each of them. */
+export const OTHER_STOPS = {
+  'It is advice, which fails no check.': ['task-disabled', 'drain-stalled'],
+  'It appears only after minutes or hours.': [
+    'events-behind',
+    'task-failing',
+    'replication-behind',
+    'webhook-behind',
+  ],
+  'It needs a bug, or a failing system call.': ['task-failed', 'view-damaged', 'replica-stopped'],
+  'It needs several nodes.': ['node-down', 'port-blocked', 'clock-wrong', 'repair-failing', 'parity-not-set'],
+  'It needs several or small disks.': [
+    ...['disk-failed', 'disk-nearly-full', 'mirror-failed', 'metadata-nearly-full'],
+    ...['class-lacks-disks', 'class-full', 'reencoding-stalled'],
+  ],
+  'It needs a recovery.': ['deletions-held', 'replication-held', 'webhook-held', 'kms-key-unreadable'],
+  'It needs a second site.': ['replication-failed', 'replication-excluded', 'expiry-awaits-replication'],
+  'It needs another server.': ['vault-unavailable', 'shared-nats-unavailable', 'spinifex-probe'],
+  'It needs a certificate that the node did not issue.': ['certificate-expiring'],
+};
