@@ -125,6 +125,7 @@ test('two machines keep one member, and the third makes three without a failed r
   await until(async () => (await pendingEvents()) === before + 1);
   receiver.answer = () => 200;
   await until(() => Promise.resolve(receiver.accepted.some(({ key }) => key === 'before')));
+  expect(await first.json('webhook', 'list')).toMatchObject({ lost_events: [] });
   expect(await second.log()).not.toContain('orphan collection is suspended');
 });
 

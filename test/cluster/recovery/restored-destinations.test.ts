@@ -155,3 +155,10 @@ test('what has waited arrives once the operator allows it, except at the removed
   await until(async () => eventsAt('wanted').includes('new'), WAIT_MS);
   expect(eventsAt('removed')).toEqual([]);
 });
+
+test('the events that waited before the recovery are reported as lost, also after a restart', async () => {
+  await edge.stop();
+  await edge.start();
+  expect((await edge.json('webhook', 'list')).lost_events).toMatchObject([{ cause: 'recovery', count: 1 }]);
+  await followRemedy(edge, 'status', 'list their buckets again', ({ run }) => run('predastore webhook acknowledge'));
+});
