@@ -32,7 +32,7 @@ const finding = declareFindings({
     meaning:
       'A bucket names a webhook that was removed, or that its account may not use, and loses its events.',
     remedy:
-      'Have its owner remove the target, or restore the webhook with "predastore webhook add" or "predastore webhook set NAME --account ACCOUNT".',
+      'Have its owner remove the target, or restore the webhook with "predastore webhook add" or "predastore webhook set NAME --account ACCOUNT". That option replaces the list, so repeat it for every account.',
   },
   'webhook-held': {
     severity: 'warning',
@@ -78,7 +78,7 @@ export function unusableTargetText(target: NonNullable<EventReport['unusable_tar
 }
 
 function unusableFindingOf({ unusable_targets: [first, ...others] = [] }: EventReport): Detection | false {
-  const more = others.length === 0 ? '' : ' "predastore webhook list" names further buckets.';
+  const more = others.length === 0 ? '' : ' The list of the webhooks names further buckets.';
   return first !== undefined && finding('webhook-unusable', [], unusableTargetText(first) + more);
 }
 

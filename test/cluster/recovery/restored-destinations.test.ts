@@ -160,5 +160,7 @@ test('the events that waited before the recovery are reported as lost, also afte
   await edge.stop();
   await edge.start();
   expect((await edge.json('webhook', 'list')).lost_events).toMatchObject([{ cause: 'recovery', count: 1 }]);
-  await followRemedy(edge, 'status', 'list their buckets again', ({ run }) => run('predastore webhook acknowledge'));
+  await followRemedy(edge, 'status', 'list their buckets again', ({ run }) =>
+    run('predastore webhook acknowledge'),
+  );
 });

@@ -35,3 +35,13 @@ test('an SQS ARN that names no webhook is refused only after the operator has ch
   });
   await expect(addQueue('more-jobs')).rejects.toMatchObject({ name: 'InvalidArgument' });
 }, 240_000);
+
+test('a bucket whose account may no longer use its webhook is a finding until it may again', async () => {
+  const queue = { QueueArn: 'arn:predastore:webhook:::hook', Events: ['s3:ObjectCreated:*' as const] };
+  const input = { Bucket: 'queued', NotificationConfiguration: { QueueConfigurations: [queue] } };
+  await cluster.s3(1, 5).send(new PutBucketNotificationConfigurationCommand(input));
+  await cluster.ask(1, 'AdminSetWebhook', { name: 'hook', accounts: [] });
+  await followRemedy(terminalOf(cluster), 'status', 'Have its owner remove the target', ({ run }) =>
+    run('predastore webhook set', { values: { NAME: 'hook', ACCOUNT: TEST_CREDENTIALS.accountId } }),
+  );
+}, 120_000);
