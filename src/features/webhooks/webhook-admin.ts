@@ -12,7 +12,6 @@ import { sumOf } from '../../base/core/amounts.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { DeletionGate } from '../../objects/deletion-gate.ts';
-import type { RecoveryState } from '../recovery/recovery-state.ts';
 import {
   BACKLOG_STREAM,
   type BacklogCount,
@@ -39,7 +38,7 @@ export interface WebhookAdminParts extends Pick<Runtime, 'clock' | 'logger' | 'r
   readonly statuses: StatusStore;
   readonly cipher: SecretCipher;
   readonly gate: Pick<DeletionGate, 'admit'>;
-  readonly recovery: Pick<RecoveryState, 'releaseFor'>;
+  readonly recovery: { releaseFor(step: 'webhooks', id: string): Promise<void> };
   readonly publishing: PublishingReport;
   /** Says which nodes must be upgraded before the cluster can have webhooks. */
   readonly missingSupport: () => string | undefined;
