@@ -79,6 +79,7 @@ describe('a policy', () => {
       setting: (_, name) => noted.get(name),
       noteSetting: async (_, name, copied) => noted.set(name, copied),
       paused: () => undefined,
+      predatesRecovery: () => false,
     };
     return async (isBlockReadable, block, skipped = [], isMinio = false) => {
       const failed = [];

@@ -66,6 +66,7 @@ async function start(isMinio = false) {
       noted.set(name, copied);
     },
     paused: () => undefined,
+    predatesRecovery: () => false,
   };
   const list = ({ subject }, reason) => {
     world.reasons.push(reason);
