@@ -76,6 +76,11 @@ export class ReplicationBench {
   #chance = new SeededChance('replication');
   #node;
 
+  /** The cluster version that decides what the record of a copy may say. */
+  set recordVersion(clusterVersion) {
+    Object.assign(this.#store.metadata.members, { clusterVersion });
+  }
+
   addBucket(name, rule = {}) {
     const Rules = [
       { Status: 'Enabled', Filter: {}, Destination: { Bucket: `arn:aws:s3:::${name}` }, ...rule },
