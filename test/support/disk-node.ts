@@ -97,6 +97,7 @@ export class DiskNode {
       isFinalized: () => this.isFinalized,
       classKinds: () => this.classKinds,
       allowsAnyDisk,
+      kindOfBlob: async () => undefined,
       tickMs: 50,
       createFiles: () => this.#files(),
       ...this.plan,

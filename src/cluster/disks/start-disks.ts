@@ -9,7 +9,6 @@ import type { ReplyOf } from '../../contracts/operations.ts';
 import { isS3Error } from '../../contracts/s3-errors.ts';
 import { DISK_KINDS, type DiskKind, type DiskChoice } from '../../base/core/disk-kind.ts';
 import { invalidConfig, messageOf, wrapError } from '../../base/core/errors.ts';
-import type { WriteId } from '../../base/core/ids.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
@@ -28,7 +27,7 @@ import {
   type KindSpace,
 } from '../../storage/disks/disk-report.ts';
 import { earlierDataOf } from './history/earlier-data.ts';
-import { NodeDisks, type Capacity } from '../../storage/disks/node-disks.ts';
+import { NodeDisks, type Capacity, type NodeDisksPlan } from '../../storage/disks/node-disks.ts';
 import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
 import { OLDER_THAN_STREAM } from '../../objects/maintenance/orphans.ts';
 import { allowsAnyDisk } from '../../objects/write/embedded-record.ts';
@@ -120,7 +119,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     {
       ...{ directory, owner, keys, storeOptions, scheduler, publish, configuredPath },
       checksHistory: true,
-      allowsAnyDisk: (write, record) => namesNoKind(plan.metadata, write, record),
+      ...kindLookups(plan.metadata),
       isFinalized: () => members.isFinalized,
       classKinds: () => classKindsOf(plan.layout, connected),
     },
@@ -201,9 +200,16 @@ async function addNamedDisks(
 }
 
 /** A blob can get or lose its kind after its shards were written, so its records take precedence. */
-async function namesNoKind({ blobs }: MetadataPlane, write: WriteId, embedded: Uint8Array): Promise<boolean> {
-  if (blobs.stateOf(write) !== 'named') return allowsAnyDisk(write, embedded);
-  return (await blobs.find(write, (blob) => !usesAllDisks(blob))) === undefined;
+function kindLookups({ blobs }: MetadataPlane): Pick<NodeDisksPlan, 'allowsAnyDisk' | 'kindOfBlob'> {
+  const kindOfBlob: NodeDisksPlan['kindOfBlob'] = async (write) =>
+    (await blobs.find(write, (blob) => !usesAllDisks(blob)))?.diskKind;
+  return {
+    kindOfBlob,
+    allowsAnyDisk: async (write, embedded) =>
+      blobs.stateOf(write) === 'named'
+        ? (await kindOfBlob(write)) === undefined
+        : allowsAnyDisk(write, embedded),
+  };
 }
 
 /** Blobs keep the kind of a removed or changed definition until they have moved. */

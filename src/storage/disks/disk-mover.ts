@@ -14,6 +14,7 @@
 //      pass after a crash removes the second copy.
 //   5. A shard stays on its kind of disk if a storage class names that kind, unless its blob is known to
 //      name no kind. With any class, only disks of one kind are balanced against each other.
+//   6. Of two copies on different kinds of disk, an intact one on the kind that its blob names is kept.
 
 import type { DiskKind } from '../../base/core/disk-kind.ts';
 import { sumOf } from '../../base/core/amounts.ts';
@@ -30,7 +31,7 @@ import type { Disk } from './disk.ts';
 import type { DiskAllocator } from './disk-allocator.ts';
 import { BalancePlan } from './disk-balance.ts';
 import { ofKind, requiredKind } from './disk-kinds.ts';
-import { holds, whileAnyStalled } from './disk-set.ts';
+import { allowsDeletion, holds, whileAnyStalled } from './disk-set.ts';
 import { guardedReader, type GuardedWriter } from './guarded-transfers.ts';
 import type { KeyLocks } from '../../base/platform/key-locks.ts';
 
@@ -53,6 +54,8 @@ export interface MoverParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'
   readonly classKinds: () => readonly DiskKind[];
   /** Whether the blob is known to name no kind of disk. `record` is the embedded record of its shard. */
   readonly allowsAnyDisk: (write: WriteId, record: Uint8Array) => Promise<boolean>;
+  /** The kind of disk that the records of the blob name, if any. */
+  readonly kindOfBlob: (write: WriteId) => Promise<DiskKind | undefined>;
   readonly allocator: DiskAllocator;
   readonly locks: KeyLocks;
   readonly scheduler: Scheduler;
@@ -267,14 +270,15 @@ export class DiskMover {
     const { disk, plan, progress, signal } = pass;
     const { disks, locks, scheduler } = this.#parts;
     await whileAnyStalled(disks());
-    const hadCopy = this.#otherHolder(disk, key) !== undefined;
+    const wanted = await this.#kindToKeep(disk, key);
+    const hadCopy = this.#otherHolder(disk, key, wanted) !== undefined;
     const isCrowded = !hadCopy && !isLeaving(disk) && this.#canSeparate(disk, key);
     const targets = hadCopy || isCrowded || isLeaving(disk) ? undefined : ((await plan?.reserve(key)) ?? []);
     if (targets?.length === 0) return false;
     const kind = isCrowded ? 'spreading' : kindOfWork(disk);
     await scheduler.run({ kind, bytesMin: SHARD_BYTES_MIN, signal }, async (take) => {
       if (!hadCopy) {
-        const bytes = await this.#copy(pass, key, take, targets);
+        const bytes = await this.#copy(pass, key, take, { targets, wanted });
         progress.shards += 1;
         progress.bytes += bytes;
         this.#movedBytes.add(bytes);
@@ -282,7 +286,7 @@ export class DiskMover {
       }
       await whileAnyStalled(disks());
       const verifiedBytes = await locks.run([shardKeyText(key)], () =>
-        this.#dropOneCopy(this.#worseHolder(disk, key), key),
+        this.#dropOneCopy(this.#worseHolder(disk, key, wanted), key, wanted),
       );
       // A read-only disk keeps its shards, so a pass that begins again verifies every earlier copy.
       const isRepeated = hadCopy && disk.condition === 'read-only';
@@ -300,15 +304,32 @@ export class DiskMover {
     return targets.some((other) => other.takesShards && neighborsOn(other, key).length === 0);
   }
 
-  /** The disk that gives up its copy: `disk`, unless only its copy is apart from the write's other shards. */
-  #worseHolder(disk: Disk, key: ShardKey): Disk {
-    if (isLeaving(disk) || neighborsOn(disk, key).length > 0) return disk;
-    const other = this.#otherHolder(disk, key);
-    return other !== undefined && neighborsOn(other, key).length > 0 ? other : disk;
+  /** The kind that the blob names. It is looked up only if a disk of another kind has a copy. */
+  async #kindToKeep(disk: Disk, key: ShardKey): Promise<DiskKind | undefined> {
+    const isMixed = this.#parts
+      .disks()
+      .some((one) => one.entry.kind !== disk.entry.kind && one.takesShards && holds(one, key));
+    return isMixed ? this.#parts.kindOfBlob(key.writeId) : undefined;
   }
 
-  #otherHolder(disk: Disk, key: ShardKey): Disk | undefined {
-    return this.#parts.disks().find((other) => other !== disk && other.takesShards && holds(other, key));
+  /**
+   * The disk that gives up its copy: `disk`, unless only its copy is on the `wanted` kind, or else apart from
+   * the write's other shards.
+   */
+  #worseHolder(disk: Disk, key: ShardKey, wanted: DiskKind | undefined): Disk {
+    const other = this.#otherHolder(disk, key, wanted);
+    if (isLeaving(disk) || other === undefined) return disk;
+    if (wanted !== undefined && other.entry.kind !== disk.entry.kind)
+      return disk.entry.kind === wanted ? other : disk;
+    return neighborsOn(disk, key).length === 0 && neighborsOn(other, key).length > 0 ? other : disk;
+  }
+
+  /** A copy on another kind cannot replace one that leaves a disk of the `wanted` kind. */
+  #otherHolder(disk: Disk, key: ShardKey, wanted: DiskKind | undefined): Disk | undefined {
+    const kind = isLeaving(disk) && disk.entry.kind === wanted ? wanted : undefined;
+    return ofKind(this.#parts.disks(), kind).find(
+      (other) => other !== disk && other.takesShards && holds(other, key),
+    );
   }
 
   /** Resolves with the bytes copied. Without `targets`, any disk of the required kind may take the copy. */
@@ -316,7 +337,10 @@ export class DiskMover {
     { disk, signal }: Pass,
     key: ShardKey,
     take: TakeBytes,
-    targets?: readonly Disk[],
+    {
+      targets,
+      wanted,
+    }: { readonly targets: readonly Disk[] | undefined; readonly wanted: DiskKind | undefined },
   ): Promise<number> {
     const { allocator, allowsAnyDisk, classKinds, locks, logger } = this.#parts;
     const record = await disk.use((store) => store.record(key));
@@ -337,7 +361,8 @@ export class DiskMover {
       }
       await whileAnyStalled(this.#parts.disks());
       await locks.run([shardKeyText(key)], async () => {
-        if (holds(disk, key) && this.#otherHolder(disk, key) === undefined) await target.commit(record);
+        if (holds(disk, key) && this.#otherHolder(disk, key, wanted) === undefined)
+          await target.commit(record);
       });
       return reader.stat.lengthBytes;
     } finally {
@@ -347,9 +372,9 @@ export class DiskMover {
   }
 
   /** Deletes the shard from `disk` if the other copy is intact. Resolves with the bytes that it verified. */
-  async #dropOneCopy(disk: Disk, key: ShardKey): Promise<number> {
+  async #dropOneCopy(disk: Disk, key: ShardKey, wanted: DiskKind | undefined): Promise<number> {
     if (!holds(disk, key)) return 0;
-    const other = this.#otherHolder(disk, key);
+    const other = this.#otherHolder(disk, key, wanted);
     // The other disk has failed, or the shard was deleted and stays on a read-only disk.
     if (other === undefined) {
       if (isLeaving(disk)) throw new PredastoreError('store-failed', 'the copy of a shard has disappeared');
@@ -357,7 +382,7 @@ export class DiskMover {
     }
     const verdict = await other.use((store) => store.verify(key));
     if (verdict.kind === 'whole') {
-      if (disk.condition === 'ok') await disk.use((store) => store.delete([key]));
+      if (allowsDeletion(disk)) await disk.use((store) => store.delete([key]));
       return verdict.stat.lengthBytes;
     }
     if ((await disk.use((store) => store.verify(key))).kind !== 'whole')

@@ -161,6 +161,10 @@ export class DiskSet implements ShardStore {
     return this.#parts.locks.run([shardKeyText(key)], async () => {
       const holders = this.#disks().filter((disk) => holds(disk, key));
       if (diskKind === undefined) return holders.length > 0;
+      // A copy that stayed behind would lie on the wrong kind of disk for ever, so the caller must try again.
+      const held = holders.find(({ entry, isHeld }) => isHeld && entry.kind !== diskKind);
+      if (held !== undefined)
+        throw new PredastoreError('overloaded', `disk ${held.id} is held, so no shard can leave it yet`);
       const kept = ofKind(holders, diskKind).find(({ takesShards }) => takesShards);
       const others = holders.filter((disk) => disk.entry.kind !== diskKind && allowsDeletion(disk));
       if (kept === undefined || others.length === 0) return kept !== undefined;

@@ -53,6 +53,7 @@ export interface NodeDisksPlan extends InitialPlan {
   /** The kinds of disk that storage classes name, or that their stored data may still have. */
   readonly classKinds: () => readonly DiskKind[];
   readonly allowsAnyDisk: MoverParts['allowsAnyDisk'];
+  readonly kindOfBlob: MoverParts['kindOfBlob'];
   /** Whether the caller runs `startDiskMetadata`, which releases the disks. Default false. */
   readonly checksHistory?: boolean;
   /** Tests shorten the interval of the probes, and substitute the files. */
@@ -152,6 +153,7 @@ export class NodeDisks {
       ...{ ...shared, scheduler, tickMs, clock, metrics },
       classKinds: plan.classKinds,
       allowsAnyDisk: plan.allowsAnyDisk,
+      kindOfBlob: plan.kindOfBlob,
       reportDamage: async (key) => this.#cluster?.reportDamage(key),
       markDuplicates: (disk) => {
         disk.entry = { ...disk.entry, hasDuplicates: true };

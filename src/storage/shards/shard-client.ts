@@ -107,7 +107,8 @@ export interface ShardClient {
   describe(node: NodeId, key: ShardKey): Promise<ShardDescription | undefined>;
   /**
    * Whether the node has the shard on a working disk of its kind, or without a kind on any disk. It deletes
-   * copies on other kinds once it has verified that one. Earlier releases refuse with `peer-protocol`.
+   * copies on other kinds once it has verified that one, and rejects with `overloaded` while one of them is
+   * on a held disk. Earlier releases refuse with `peer-protocol`.
    */
   keep(node: NodeId, shard: ShardOnDisks): Promise<boolean>;
   /** Deletes; absent shards do not matter. Resolves with how many existed. */

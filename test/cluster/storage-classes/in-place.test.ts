@@ -4,7 +4,6 @@ import { mkdir } from 'node:fs/promises';
 import * as sdk from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { sumOf } from '../../../src/base/core/amounts.ts';
-import { readDescription } from '../../../src/cluster/disks/history/disk-description.ts';
 import { ClassCluster } from '../../support/class-cluster.ts';
 import { until, untilValue } from '../../support/until.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
@@ -81,8 +80,6 @@ test(
     const path = site.diskPath(2, 2);
     await mkdir(path);
     await site.cluster.ask(2, 'AdminDisks', { node: 2, action: 'add', path, kind: 'hdd' });
-    // Nothing is deleted from a disk before its history was checked, and it gets a description only then.
-    await until(async () => (await readDescription(path)) !== undefined, WAIT_MS);
     while ((await site.shardsByKind()).hdd < 3) await put(2);
     const shards = 2 * (keys.length - 1);
     const { ssd, hdd } = await untilValue(

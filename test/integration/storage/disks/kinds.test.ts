@@ -189,6 +189,45 @@ test('a shard leaves the other kind of disk only once a working disk of its own 
   expect([await keepOnSsd(), node.holders(keyOf(1))]).toEqual([true, [copy]]);
 });
 
+test('a shard does not count as moved while a held disk of another kind keeps its copy', async () => {
+  const keepOnSsd = () => node.store.keep({ ...keyOf(1), diskKind: 'ssd' });
+  await start('hdd', 'ssd');
+  await put(1, 'hdd');
+  await put(1, 'ssd');
+  node.disks.all[0].checkFailure = 'its history cannot be checked';
+  await expect(keepOnSsd()).rejects.toThrow(/disk 1 is held/);
+  expect(node.holders(keyOf(1))).toEqual([1, 2]);
+  node.disks.all[0].checkFailure = undefined;
+  expect([await keepOnSsd(), node.holders(keyOf(1))]).toEqual([true, [2]]);
+});
+
+test('a drain does not take a copy on another kind of disk for the shard of a class', async () => {
+  node.plan.kindOfBlob = async () => 'ssd';
+  await start('hdd', 'ssd', 'ssd');
+  await until(async () => node.disks.all.every(({ entry }) => !entry.hasDuplicates), 20_000);
+  await put(1, 'hdd');
+  await put(1, 'ssd');
+  const [, ssd] = node.holders(keyOf(1));
+  await node.ask({ action: 'drain', disk: String(ssd) });
+  await until(async () => node.states[ssd - 1] === 'drained', 20_000);
+  expect(node.holders(keyOf(1))).toContain(ssd === 2 ? 3 : 2);
+});
+
+test.each([1, 2])('of two copies, that on the kind of its class stays when disk %i returns', async (disk) => {
+  node.plan.kindOfBlob = async () => 'ssd';
+  await start('ssd');
+  // The second shard of the write makes the SSD the worse place otherwise.
+  for (const index of [0, 1]) await put(1, 'ssd', index);
+  node.detectedKinds.set(node.path(2), 'hdd');
+  await node.add(2, 'hdd');
+  await until(async () => node.disks.all.every(({ entry }) => !entry.hasDuplicates), 20_000);
+  await put(1, 'hdd');
+  await node.restart(() => node.unmount(disk));
+  await node.restart(() => node.mount(disk));
+  await until(async () => !node.disks.all[disk - 1].entry.hasDuplicates, 20_000);
+  expect(node.holders(keyOf(1))).toEqual([1]);
+});
+
 test('a disk is full when it refuses shards, which it does before it reaches the watermark', async () => {
   node.plan.storeOptions = { watermarks: { nearFull: 0.15, full: 0.05 } };
   node.spaces.set(node.path(1), { totalBytes: 1e8, availableBytes: 5e6 + BYTES / 2 });
