@@ -19,7 +19,7 @@ import type { JoinToken } from '../../src/cluster/enrollment/tokens/join-token.t
 import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
 import { ensureCertificates } from '../../src/net/pki/certificates.ts';
 import { openS3Authority } from '../../src/net/pki/s3-authority.ts';
-import type { TlsMaterial } from '../../src/net/pki/served-certificate.ts';
+import type { CertificatePair } from '../../src/base/platform/certificate-pair.ts';
 import { systemClock, type Clock } from '../../src/base/platform/clock.ts';
 import type { Logger } from '../../src/base/platform/log.ts';
 import { noMetrics } from '../../src/base/platform/metrics.ts';
@@ -103,7 +103,7 @@ export class EnrollmentBench {
     );
   };
 
-  async certificateOf(key: Buffer): Promise<TlsMaterial> {
+  async certificateOf(key: Buffer): Promise<CertificatePair> {
     const directory = await mkdtemp(join(this.directory, 'certs-'));
     const request = { directory, hosts: [this.host], clock: systemClock, random: systemRandom };
     const { certFile, keyFile } = await ensureCertificates({
@@ -113,7 +113,7 @@ export class EnrollmentBench {
     return { cert: await readFile(certFile), key: await readFile(keyFile) };
   }
 
-  async listen(host: string, certificate: TlsMaterial, listener: RequestListener): Promise<void> {
+  async listen(host: string, certificate: CertificatePair, listener: RequestListener): Promise<void> {
     const server = createServer(certificate, listener);
     this.#servers.push(server);
     await new Promise<void>((resolve, reject) => server.once('error', reject).listen(S3_PORT, host, resolve));

@@ -1,19 +1,18 @@
-// Checks the certificate files of a node's S3 endpoint: the dates, the key and the names.
+// Checks the certificate files of a node: the key, and for its S3 endpoint also the dates and the names.
 //
 // A running node keeps its previous certificate when the files are unusable, so a fault in them would
 // otherwise show only at the next start.
 
-import { X509Certificate, createPrivateKey } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
+import { X509Certificate } from 'node:crypto';
+import { stat } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { messageOf } from '../../base/core/errors.ts';
+import { readCertificatePair, type PairFiles } from '../../base/platform/certificate-pair.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { EXPIRY_WARNING_MS, RENEW } from '../health/node-findings.ts';
 import { failed, found, ok, unknown, warning, type Check } from './check.ts';
 
-export interface CertificatePlan {
-  readonly certFile: string;
-  readonly keyFile: string;
+export interface CertificatePlan extends PairFiles {
   /** The address of the node and the domains of the endpoint. */
   readonly names: readonly string[];
 }
@@ -22,20 +21,16 @@ export async function checkCertificate(
   { certFile, keyFile, names }: CertificatePlan,
   nowMs: number,
 ): Promise<Check> {
-  const [cert, key] = await Promise.all([ifExists(readFile(certFile)), ifExists(readFile(keyFile))]);
+  const [cert, key] = await Promise.all([ifExists(stat(certFile)), ifExists(stat(keyFile))]);
   if (cert === undefined || key === undefined) {
     const remedy = 'Start the node, which issues its own certificate, or restore the file.';
     return unknown('certificates', `${cert === undefined ? certFile : keyFile} does not exist.`, remedy);
   }
   let certificate: X509Certificate;
   try {
-    certificate = new X509Certificate(cert);
-    if (!certificate.checkPrivateKey(createPrivateKey(key)))
-      return found('certificate-unusable', `${keyFile} is not the key of ${certFile}.`, RENEW);
+    certificate = await certificateIn({ certFile, keyFile });
   } catch (error) {
-    return found('certificate-unusable', `${certFile} or its key is invalid: ${messageOf(error)}.`, RENEW);
-  } finally {
-    key.fill(0);
+    return found('certificate-unusable', `${messageOf(error)}.`, RENEW);
   }
   if (Date.parse(certificate.validFrom) > nowMs)
     return failed(
@@ -49,6 +44,23 @@ export async function checkCertificate(
     'Add the name that clients use to [s3] domains, or use a certificate for one of these names.';
   const detail = `${certFile} is valid for none of ${names.join(', ')}.`;
   return { ...warning('certificates', detail, remedy), severity: 'warning' };
+}
+
+/** For a pair that is not that of the S3 endpoint. `table` is where the configuration names it. */
+export async function checkPair(files: PairFiles, table: string): Promise<Check> {
+  try {
+    await certificateIn(files);
+    return ok('certificates', `${files.certFile} matches its key.`);
+  } catch (error) {
+    const remedy = `Replace the files of tls_cert and tls_key under ${table}.`;
+    return found('certificate-unusable', `${messageOf(error)}.`, remedy);
+  }
+}
+
+async function certificateIn(files: PairFiles): Promise<X509Certificate> {
+  const { cert, key } = await readCertificatePair(files);
+  key.fill(0);
+  return new X509Certificate(cert);
 }
 
 function checkExpiry(subject: string, expiresMs: number, nowMs: number): Check {

@@ -16,7 +16,8 @@ import { certificateFilesIn } from '../../net/pki/certificate-files.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import { pathExists } from '../../base/platform/if-exists.ts';
 import { nativeCoreState } from '../../base/platform/native-status.ts';
-import { checkCertificate } from './certificates.ts';
+import type { PairFiles } from '../../base/platform/certificate-pair.ts';
+import { checkCertificate, checkPair } from './certificates.ts';
 import { attempt, found, ok, unknown, type Check, type CheckName } from './check.ts';
 import { checkConfigFile } from './config-file.ts';
 import { checkDirectory, checkFile, type Account, type NeededFile } from './file-access.ts';
@@ -73,6 +74,9 @@ export class MachineChecks {
         this.#onDisk('files', needed.path, () => checkFile(needed, user)),
       ),
       this.#checkCertificate(settings, directory),
+      ...otherPairs(settings).map(({ table, ...files }) =>
+        this.#onDisk('certificates', `${files.certFile} of ${table}`, () => checkPair(files, table)),
+      ),
     ]);
     const checks = [...groups.flat(), ...file.checks];
     if (checks.some(({ code }) => code === 'key-file-unusable')) return checks;
@@ -112,6 +116,24 @@ export class MachineChecks {
     if (name === 'fsync') return [hungDisk(path)];
     return [unknown(name, `${path} was not read within ${DISK_TIMEOUT_MS / 1000} s.`, 'Check its disk.')];
   }
+}
+
+/** The pairs that the node loads for another purpose than its S3 endpoint. */
+function otherPairs({
+  config,
+  node,
+  tls,
+  sharedNats,
+}: NodeSettings): readonly (PairFiles & { table: string })[] {
+  const servesOnlyStatus = node.metaRole !== undefined && (!config.s3.tls || node.gateway === undefined);
+  const named = [
+    { table: '[nats]', ...config.nats.tls },
+    { table: '[shared_nats]', ...sharedNats?.tls },
+    { table: '[[host]]', ...(servesOnlyStatus && tls) },
+  ];
+  return named.flatMap(({ table, certFile, keyFile }) =>
+    certFile === undefined || keyFile === undefined ? [] : { table, certFile, keyFile },
+  );
 }
 
 function neededFiles(

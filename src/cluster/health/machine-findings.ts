@@ -21,7 +21,7 @@ export const MACHINE_KINDS = {
   },
   'certificate-unusable': {
     severity: 'critical',
-    meaning: "The files of a node's S3 certificate are invalid, or do not belong together.",
+    meaning: "The files of a node's certificate are invalid, or do not belong together.",
     remedy: KEEP_RUNNING,
     check: 'certificates',
   },

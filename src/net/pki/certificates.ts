@@ -11,14 +11,14 @@
 //   2. Private keys are written with mode 0600.
 
 import 'reflect-metadata';
-import { X509Certificate as NodeCertificate, createPrivateKey, webcrypto } from 'node:crypto';
+import { X509Certificate as NodeCertificate, webcrypto } from 'node:crypto';
 import { readFile, rename, stat } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import * as x509 from '@peculiar/x509';
 import { isWildcard } from '../../contracts/config/address.ts';
 import { fixedNamesOf, type Config, type NodeConfig } from '../../contracts/config/config.ts';
-import { PredastoreError, messageOf } from '../../base/core/errors.ts';
+import { PredastoreError, messageOf, rootCodeOf } from '../../base/core/errors.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import {
@@ -27,6 +27,7 @@ import {
   PUBLIC_MODE,
   replaceFile,
 } from '../../base/platform/atomic-file.ts';
+import { readCertificatePair } from '../../base/platform/certificate-pair.ts';
 import type { Random } from '../../base/platform/random.ts';
 import { certificateFilesIn, type CertificateFiles } from './certificate-files.ts';
 import { S3_ALGORITHM, isClusterAuthority, pemOf, type S3Authority } from './s3-authority.ts';
@@ -118,10 +119,11 @@ function openCertificate(pem: string, file: string): x509.X509Certificate {
 }
 
 async function openAuthorityKey(keyFile: string, caFile: string): Promise<webcrypto.CryptoKey> {
-  const pem = await ifExists(readFile(keyFile, 'utf8'));
-  if (pem === undefined) throw unusable(caFile, `the authority has no key (${keyFile})`);
+  if ((await ifExists(stat(keyFile))) === undefined)
+    throw unusable(caFile, `the authority has no key (${keyFile})`);
   try {
-    const der = x509.PemConverter.decodeFirst(pem);
+    const { key } = await readCertificatePair({ certFile: caFile, keyFile });
+    const der = x509.PemConverter.decodeFirst(key.toString());
     return await webcrypto.subtle.importKey('pkcs8', der, S3_ALGORITHM, false, ['sign']);
   } catch (error) {
     throw unusable(keyFile, messageOf(error), error);
@@ -202,12 +204,8 @@ async function serverIsCurrent(
   { authority, clock }: CertificateRequest,
   { issuer, names, files }: ServerPlan,
 ): Promise<boolean> {
-  const [chainPem, keyPem] = await Promise.all([
-    ifExists(readFile(files.certFile, 'utf8')),
-    ifExists(readFile(files.keyFile, 'utf8')),
-  ]);
-  if (chainPem === undefined || keyPem === undefined) return false;
   try {
+    const chainPem = (await readCertificatePair(files)).cert.toString();
     const chain = x509.PemConverter.decode(chainPem).map((der) => new NodeCertificate(Buffer.from(der)));
     const [server, bridge] = chain;
     const nowMs = clock.nowMs();
@@ -217,12 +215,14 @@ async function serverIsCurrent(
       Date.parse(server.validFrom) <= nowMs &&
       Date.parse(server.validTo) - nowMs > RENEW_BEFORE_MS &&
       isSignedBy(server, issuer) &&
-      server.checkPrivateKey(createPrivateKey(keyPem)) &&
       names.every((name) => isNamed(server, name)) &&
       (issuer.bridge === undefined || (bridge !== undefined && isSignedBy(bridge, authority)))
     );
-  } catch {
-    return false; // unreadable: a new one takes its place
+  } catch (error) {
+    // Missing or invalid files are replaced. A read that fails says nothing about them.
+    const code = rootCodeOf(error) ?? '';
+    if (code !== 'ENOENT' && /^E[A-Z]+$/.test(code)) throw error;
+    return false;
   }
 }
 

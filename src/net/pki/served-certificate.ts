@@ -8,10 +8,13 @@
 // node logs a warning and keeps the current certificate.
 
 import { X509Certificate } from 'node:crypto';
-import { open } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { createSecureContext } from 'node:tls';
 import { invalidConfig, messageOf } from '../../base/core/errors.ts';
+import {
+  readCertificatePair,
+  type CertificatePair,
+  type PairFiles,
+} from '../../base/platform/certificate-pair.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
 import type { CertificateFiles } from './certificate-files.ts';
@@ -26,21 +29,13 @@ import { openS3Authority, s3AuthorityPem } from './s3-authority.ts';
  */
 const FILES_INTERVAL_MS = 10_000;
 const OWN_INTERVAL_MS = 60_000;
-/** The size limit of one file. A chain has about 10 KiB. */
-const FILE_BYTES_MAX = 1024 * 1024;
-
-/** PEM. */
-export interface TlsMaterial {
-  readonly cert: Buffer;
-  readonly key: Buffer;
-}
 
 export interface CertificateSource {
   /**
    * Returns the paths of certificate and key. If the node issues them itself, it first renews them if
    * necessary.
    */
-  locate(): Promise<Pick<CertificateFiles, 'certFile' | 'keyFile'>>;
+  locate(): Promise<PairFiles>;
   /** The polling interval. */
   readonly intervalMs: number;
 }
@@ -51,14 +46,14 @@ export class ServedCertificate {
   readonly #source: CertificateSource;
   readonly #runtime: Runtime;
   readonly #expires: GaugeMetric;
-  readonly #followers = new Set<(certificate: TlsMaterial) => void>();
-  #current: TlsMaterial;
+  readonly #followers = new Set<(certificate: CertificatePair) => void>();
+  #current: CertificatePair;
   #task: Task | undefined;
   #looking: Promise<void> = Promise.resolve();
   /** The problem found by the last check, so that it is logged only once. */
   #problem = '';
 
-  private constructor(source: CertificateSource, current: TlsMaterial, runtime: Runtime) {
+  private constructor(source: CertificateSource, current: CertificatePair, runtime: Runtime) {
     this.#source = source;
     this.#runtime = runtime;
     this.#expires = runtime.metrics.gauge(
@@ -81,7 +76,7 @@ export class ServedCertificate {
     return served;
   }
 
-  get current(): TlsMaterial {
+  get current(): CertificatePair {
     return this.#current;
   }
 
@@ -90,7 +85,7 @@ export class ServedCertificate {
   }
 
   /** Calls `take` with the current certificate, and with each replacement. */
-  follow(take: (certificate: TlsMaterial) => void): void {
+  follow(take: (certificate: CertificatePair) => void): void {
     this.#followers.add(take);
     take(this.#current);
   }
@@ -181,28 +176,10 @@ export function watchCertificateFiles(
   return ServedCertificate.start(source, runtime);
 }
 
-async function load(source: CertificateSource): Promise<TlsMaterial> {
-  const files = await source.locate();
-  try {
-    const [cert, key] = await Promise.all([readLimited(files.certFile), readLimited(files.keyFile)]);
-    createSecureContext({ cert, key }); // throws when they do not fit
-    return { cert, key };
-  } catch (error) {
-    const { certFile, keyFile } = files;
+async function load(source: CertificateSource): Promise<CertificatePair> {
+  return readCertificatePair(await source.locate()).catch((error: unknown) => {
     const remedy =
       'Pass a certificate and its key with --tls-cert and --tls-key, or omit both to have them generated';
-    const problem = `TLS: ${certFile} and ${keyFile} cannot be used: ${messageOf(error)}. ${remedy}.`;
-    throw invalidConfig(problem, error);
-  }
-}
-
-async function readLimited(path: string): Promise<Buffer> {
-  const file = await open(path, 'r');
-  try {
-    const { size } = await file.stat();
-    if (size > FILE_BYTES_MAX) throw invalidConfig(`${path} is too large`);
-    return await file.readFile();
-  } finally {
-    await file.close();
-  }
+    throw invalidConfig(`TLS: ${messageOf(error)}. ${remedy}.`, error);
+  });
 }

@@ -6,7 +6,7 @@
 // Callers are not authenticated, so connections, streams, request size and time all have small limits.
 
 import { QuicRole, type NativeCore } from '../../../base/native/addon.ts';
-import type { TlsMaterial } from '../../../net/pki/served-certificate.ts';
+import type { CertificatePair } from '../../../base/platform/certificate-pair.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import { CoreEndpoint, numbersOf, type CoreConnection } from '../../../net/transport/quic/quic-core.ts';
@@ -34,7 +34,7 @@ const LIMITS: QuicLimits = {
 export interface StatusServerOptions extends Pick<Runtime, 'clock' | 'logger'> {
   readonly ip: string;
   readonly port: number;
-  readonly certificate: TlsMaterial;
+  readonly certificate: CertificatePair;
   readonly answer: () => Promise<object>;
 }
 
@@ -59,7 +59,7 @@ export class StatusServer {
   }
 
   /** Presents this certificate to new connections. Throws if rustls does not support it. */
-  secure({ cert, key }: TlsMaterial): void {
+  secure({ cert, key }: CertificatePair): void {
     this.#endpoint.secure({ certificate: cert, key });
   }
 

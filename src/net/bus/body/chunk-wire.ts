@@ -29,6 +29,7 @@ import { PredastoreError } from '../../../base/core/errors.ts';
 import { STREAM_CHUNK_BYTES_MAX } from '../../../base/core/limits.ts';
 import { systemClock, within, type TimeoutClock } from '../../../base/platform/clock.ts';
 import { trustedAuthorities, trustedContext } from '../../../base/platform/trusted-authorities.ts';
+import { clientCertificate } from '../client-certificate.ts';
 import type { FloodGuard } from '../logins/floods.ts';
 import { LoginQueues } from '../logins/login-queues.ts';
 import { ReadPacer } from '../read-pacer.ts';
@@ -193,6 +194,11 @@ class WiredTransport extends NodeTransport {
    * change.
    */
   override async loadClientCerts(): Promise<TlsOptions> {
+    const { certFile, keyFile, ...others } = this.options.tls ?? {};
+    if (certFile !== undefined && keyFile !== undefined) {
+      const { cert, key } = await clientCertificate({ certFile, keyFile });
+      this.options = { ...this.options, tls: { ...others, cert: cert.toString(), key: key.toString() } };
+    }
     const given = (await super.loadClientCerts()) ?? {};
     if (given.ca !== undefined) return given;
     if (given.cert !== undefined) return { ...given, ca: await trustedAuthorities() };

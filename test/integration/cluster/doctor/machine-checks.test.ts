@@ -181,7 +181,7 @@ describe('files', () => {
 
   test('a running node checks its node key, and compares its keys only with disks that answer', async () => {
     const node = { id: 1, host: HOST, storage: {} };
-    const config = { file: await put('c.toml', ''), nodes: [node], s3: {} };
+    const config = { file: await put('c.toml', ''), nodes: [node], s3: {}, nats: {} };
     const settings = { config, node, basePath: folder, encryptionKeyFile: config.file };
     const disks = [{ path: '/good' }, { path: '/hung', problem: 'it does not answer' }];
     const compared = [];
@@ -322,6 +322,26 @@ test('a certificate is checked for its dates, its names and its key', async () =
   expect(await resultIn(0, { certFile: await put('text', 'no PEM') })).toBe('failed');
   await copyFile((await issue('b')).keyFile, plan.keyFile);
   expect(await resultIn(0)).toBe('failed');
+});
+
+test.each(['[nats]', '[shared_nats]', '[[host]]'])('the pair of %s is checked too', async (table) => {
+  const authority = await openS3Authority(Buffer.alloc(32, 1));
+  const issue = (name) =>
+    ensureCertificates({ directory: join(folder, name), hosts: [], authority, ...runtime });
+  const tls = await issue('a');
+  const own = (name) => (name === table ? { tls } : {});
+  const node = { id: 1, host: HOST, storage: {}, metaRole: {} };
+  const config = { file: await put('c.toml', ''), nodes: [node], s3: {}, nats: own('[nats]') };
+  const files = { basePath: folder, encryptionKeyFile: config.file };
+  const settings = { config, node, ...files, sharedNats: own('[shared_nats]'), ...own('[[host]]') };
+  const subject = { settings, disks: [], user: self, checkKeys: async () => undefined };
+  const remedies = async () =>
+    (await new MachineChecks(runtime).files(subject))
+      .filter(({ code }) => code === 'certificate-unusable')
+      .map(({ remedy }) => remedy);
+  expect(await remedies()).toEqual([]);
+  await copyFile((await issue('b')).keyFile, tls.keyFile);
+  expect(await remedies()).toEqual([expect.stringContaining(table)]);
 });
 
 describe('before production', () => {

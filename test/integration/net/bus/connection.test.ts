@@ -114,6 +114,29 @@ describe('connecting', () => {
     }
   });
 
+  test('a client certificate whose key no longer matches is not used, and the earlier pair is', async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'client-'));
+    const openssl = (words) => execFileSync('openssl', words.split(' '), { cwd: folder, stdio: 'ignore' });
+    const [certFile, keyFile] = [join(folder, 'cert.pem'), join(folder, 'key.pem')];
+    const connect = async (tls, connectTimeoutMs) =>
+      (await connectBus({ ...busOptions(nats.urls, 'tls'), tls, connectTimeoutMs })).close();
+    try {
+      openssl(
+        'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=nats -addext subjectAltName=IP:127.0.0.1 -out cert.pem -keyout key.pem',
+      );
+      const files = `cert_file: "${certFile}", key_file: "${keyFile}", ca_file: "${certFile}"`;
+      nats = await startNats({ config: `tls { ${files}, verify: true, timeout: 30 }` });
+      await connect({ caFile: certFile, certFile, keyFile }, 10_000);
+      openssl('genpkey -algorithm ed25519 -out key.pem');
+      await connect({ caFile: certFile, certFile, keyFile }, 3_000);
+      openssl('genpkey -algorithm ed25519 -out other.pem');
+      const neverUsable = { caFile: certFile, certFile, keyFile: join(folder, 'other.pem') };
+      await expect(connect(neverUsable, 300)).rejects.toThrow(/does not belong to the certificate/);
+    } finally {
+      await rm(folder, { recursive: true });
+    }
+  });
+
   test('a login that timed out on a busy server is retried', async () => {
     const busy = createServer((socket) => {
       socket

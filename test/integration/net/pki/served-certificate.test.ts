@@ -1,5 +1,6 @@
 // What a real TLS client is shown while certificates change under a running listener.
 
+import { generateKeyPairSync } from 'node:crypto';
 import {
   mkdirSync,
   mkdtempSync,
@@ -111,7 +112,7 @@ test('a certificate without its key, a torn file and a missing file keep the old
   const before = await shownSerial();
   copy(second, 'server.pem');
   for (let looks = 0; looks < 3; looks += 1) await served.look();
-  expect(warnings).toEqual([expect.stringMatching(/key values mismatch/)]);
+  expect(warnings).toEqual([expect.stringMatching(/does not belong to the certificate/)]);
   writeFileSync(certFile, '-----BEGIN CERTIFICATE-----\nMIIB');
   await served.look();
   rmSync(certFile);
@@ -123,6 +124,21 @@ test('a certificate without its key, a torn file and a missing file keep the old
   await served.look();
   expect(await shownSerial()).not.toBe(before);
   expect(warnings).toHaveLength(3);
+});
+
+test.each(['ed25519', 'rsa'])('a key of the kind %s neither replaces the pair nor starts', async (kind) => {
+  const directory = await issue('1');
+  const files = { certFile: join(directory, 'server.pem'), keyFile: join(directory, 'server.key') };
+  const source = { locate: async () => files, intervalMs: 60_000 };
+  await serve(source);
+  const before = await shownSerial();
+  const { privateKey } = generateKeyPairSync(kind, { modulusLength: 2048 });
+  writeFileSync(files.keyFile, privateKey.export({ type: 'pkcs8', format: 'pem' }));
+  await served.look();
+  expect(await shownSerial()).toBe(before);
+  await expect(ServedCertificate.start(source, runtime)).rejects.toThrow(
+    /does not belong to the certificate/,
+  );
 });
 
 test('a generated certificate is renewed a month before it expires, and a metric reports the expiry', async () => {
