@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs every cell of test/cluster/recovery/matrix.test.ts. The arguments go to jest.
+# Runs every cell of matrix.test.ts and going-back.test.ts in test/cluster/recovery. The arguments go to jest.
 #
 # Needs `make build`, iproute2, nftables, and root or user namespaces. The run has a network namespace of its
 # own, in which it may block ports. PREVIOUS_RELEASE names a built checkout of the previous release; by
@@ -18,4 +18,5 @@ fi
 export PREVIOUS_RELEASE RECOVERY_CELLS=all
 # Only the real root may mount the ext4 images of the disk events, which are skipped for other users.
 if [ "$(id -u)" = 0 ]; then namespaces=-n; else namespaces=-rn; fi
-unshare "$namespaces" sh -c 'ip link set lo up && npm test -- test/cluster/recovery/matrix --maxConcurrency 3 "$@"' sh "$@"
+unshare "$namespaces" sh -c 'ip link set lo up && npm test -- "$@"' sh \
+  test/cluster/recovery/matrix test/cluster/recovery/going-back -w 1 --maxConcurrency 3 "$@"
