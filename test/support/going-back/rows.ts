@@ -27,6 +27,7 @@ export const WITHOUT_ROW: Readonly<Record<string, readonly string[]>> = {
   'A node waits out every read lease when it starts.': ['record read-lease'],
   'An earlier date of use grants and deletes nothing.': ['record key-use.'],
   'It only keeps a deleted write from being committed, and no write outlasts a recovery.': ['subject _x.'],
+  'Every provisional recovery makes the other sites verify, whatever was discarded.': ['record discards.'],
   'It is written when its bucket is deleted, and goes back with that deletion.': ['subject _m.last-policy.'],
   'test/cluster/recovery/matrix.test.ts checks members, classes and versions after each recovery.': [
     'feature storage classes',
