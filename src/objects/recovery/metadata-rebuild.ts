@@ -54,6 +54,7 @@ import {
   encodeObject,
   encodeRecord,
 } from '../../metadata/records/record-codec.ts';
+import { predecessorOf } from '../../metadata/recovery/stream-lineage.ts';
 import type { EmbeddedBucket } from '../write/embedded-record.ts';
 import {
   bucketSubject,
@@ -264,7 +265,11 @@ class MetadataRebuild {
     this.#blobs = new FoundBlobs(plan.seals, nodes);
     this.#fates = new WriteFates(plan, this.#blobs);
     this.#filler = new ViewFiller(view);
+    // Every restore creates a stream, whose identity is the time of its creation. A backup does not show
+    // whether its stream was the first.
+    const restored = copy?.summary.stream ?? (predecessorOf(view).continues && view.stream);
     this.#idle = new IdleUploads(view, () => ({
+      restoredMs: restored === undefined ? -Infinity : Date.parse(restored),
       sourceMs: this.#fates.order.sourceMs,
       isDecided: (id) => plan.base?.isComplete === true || this.#replay?.decidesUpload(id) === true,
     }));

@@ -71,6 +71,8 @@ export function idleName(bucket: string, { key, id }: UploadRecord, parts: reado
 export interface IdleEvidence {
   /** The time of the view or backup from which the recovery starts. Zero: there is none. */
   readonly sourceMs: number;
+  /** The time of the last restore that the source may have been through. -Infinity: there was none. */
+  readonly restoredMs: number;
   /** Whether a stream has every change of the upload, so that it was still open at the loss. */
   readonly isDecided: (uploadId: string) => boolean;
 }
@@ -94,8 +96,7 @@ export class IdleUploads {
     // Before cluster version 5, the view does not show whether an earlier recovery has reopened the upload.
     if (this.#view.decoded.clusterVersion < VERSION_5) return false;
     const { sourceMs, isDecided } = this.#evidence();
-    const earlier = parsed(recoveryFields, this.#view.recordAt(RECOVERY_SUBJECT)?.record);
-    const wasOpenBefore = Date.parse(upload.initiated) < Date.parse(earlier?.since ?? '') + CLOCK_SLACK_MS;
+    const wasOpenBefore = Date.parse(upload.initiated) < this.#reopenedMs() + CLOCK_SLACK_MS;
     if (wasOpenBefore && upload.idleAfter !== lastPartTime(parts)) return false;
     if (isDecided(upload.id)) return true;
     if (this.#continued.has(upload.id)) return false;
@@ -124,6 +125,14 @@ export class IdleUploads {
       }
     await filler.flush();
     return idle;
+  }
+
+  /** When a recovery that is still provisional has reopened uploads. Only a restore does, not a rollback. */
+  #reopenedMs(): number {
+    const earlier = parsed(recoveryFields, this.#view.recordAt(RECOVERY_SUBJECT)?.record);
+    if (earlier === undefined) return -Infinity;
+    const sinceMs = Date.parse(earlier.since);
+    return earlier.reportedBy === undefined ? Math.min(sinceMs, this.#evidence().restoredMs) : sinceMs;
   }
 
   get #isVersion6(): boolean {

@@ -222,7 +222,7 @@ test.each([
 
 test('a second recovery keeps the verdicts of one that was not accepted', async () => {
   const records = [
-    ...[version(6), [RECOVERY_SUBJECT, { v: 1, since: iso(AT - HOUR), upTo: 1 }]],
+    ...[version(6), [RECOVERY_SUBJECT, { v: 1, since: iso(AT - HOUR), upTo: 1, reportedBy: 1 }]],
     ...upload('reopened', [AT - 2 * HOUR]),
     ...upload('idle', [AT - 3 * HOUR], { idleAfter: iso(AT - 3 * HOUR) }),
     ...upload('resumed', [AT - 3 * HOUR, AT + MINUTE], { idleAfter: iso(AT - 3 * HOUR) }).slice(0, 2),
@@ -232,6 +232,26 @@ test('a second recovery keeps the verdicts of one that was not accepted', async 
     idle: 'idle',
     resumed: 'reopened',
   });
+});
+
+test.each([
+  ['a view', fromView],
+  ['a backup', fromBackup],
+])('an upload that a rollback has left open stays idle in a recovery from %s', async (_source, recover) => {
+  const records = [
+    ...[version(6), [RECOVERY_SUBJECT, { v: 1, since: iso(AT - HOUR), upTo: 1 }]],
+    ...upload('abandoned', [AT - 2 * HOUR]),
+    ...upload('resumed', [AT - 2 * HOUR, AT + MINUTE]).slice(0, 2),
+  ];
+  expect(await verdicts(await recover(records, false))).toEqual({ abandoned: 'idle', resumed: 'reopened' });
+});
+
+test('an upload that is older than the stream of a provisional backup may have been reopened', async () => {
+  const records = [
+    ...[version(6), [RECOVERY_SUBJECT, { v: 1, since: STREAM, upTo: 1 }]],
+    ...upload('k', [Date.parse(STREAM) - HOUR]),
+  ];
+  expect(await verdicts(await fromBackup(records, false))).toEqual({ k: 'reopened' });
 });
 
 test('before cluster version 5, an old upload may be one that an earlier recovery has reopened', async () => {
