@@ -384,6 +384,7 @@ async function writeBeforeBackup(context: Context, loss = { keepsShards: true })
   if (context.isThorough) await context.clients.do(({ dated }) => dated.add());
   await context.clients.do((workload) => workload.pause());
   await context.clients.do(({ dated }) => dated.prepareForBackup(loss));
+  await context.clients.do(({ recovery }) => recovery.listBeforeLag());
   await context.site.time.sleep(VIEW_LAG_MS);
   await context.clients.do(({ recovery }) => recovery.noteBackup(loss));
 }

@@ -81,4 +81,5 @@ async function endUploads({ operator, clients }: Context, report: Report): Promi
     bucket.startsWith('observed-') ? !hasBackup : !(bucket.startsWith('dated-') && locked),
   );
   await clients.do(({ dated }) => aborted.forEach(({ bucket }) => dated.excuse(bucket)));
+  await clients.do(({ recovery }) => recovery.noteAborted(aborted.map(({ upload_id: id }) => id)));
 }

@@ -7,11 +7,12 @@ import { disksOf, kill, NOTICED_MS, send, start, stop, type Case } from './steps
 import { filesNamed, withFileFaults, type FileFault } from './tampering.ts';
 
 const LIST_FAULT: FileFault = [/disks\.json\./, 'open'];
-const OPENING_FAULTS: readonly FileFault[] = [
-  [/\/probe$/, 'write'],
-  [/\/data\.mdb$/, 'open'],
-  [/\/index$/, 'write'],
-  [/\/state\.new$/, 'write'],
+/** They spare the other disks, which may be moving shards and would rightly become read-only. */
+const openingFaults = (path: string): readonly FileFault[] => [
+  [new RegExp(`^${path}/(.*/)?probe$`), 'write'],
+  [new RegExp(`^${path}/.*/data\\.mdb$`), 'open'],
+  [new RegExp(`^${path}/index$`), 'write'],
+  [new RegExp(`^${path}/state\\.new$`), 'write'],
   LIST_FAULT,
 ];
 
@@ -64,7 +65,8 @@ export const DISK_CASES: Readonly<Record<string, Case>> = {
   'changes of disks fail': async (context) => {
     const { site, host, chance } = context;
     const path = host.attachDisk();
-    for (const fault of chance.shuffled(OPENING_FAULTS)) await requireNoChange(context, fault, 'add', path);
+    for (const fault of chance.shuffled(openingFaults(path)))
+      await requireNoChange(context, fault, 'add', path);
     await withFileFaults(context, [[/^\/mnt$/, 'open']], () => site.require(host, 'disk', 'add', path));
     await requireNoChange(context, LIST_FAULT, 'set', path, '--kind', 'ssd');
     await requireNoChange(context, LIST_FAULT, 'drain', path);

@@ -40,6 +40,7 @@ export class RecoveryCheck {
   readonly #retries: Retries;
   #backupAt = 0;
   #listedAt = 0;
+  #beforeLag: Listing = new Map();
   #atBackup: Listing = new Map();
   #atLoss: Listing = new Map();
   #buckets: readonly Bucket[] = [];
@@ -52,6 +53,11 @@ export class RecoveryCheck {
 
   get hasBackup(): boolean {
     return this.#backupAt > 0;
+  }
+
+  /** Call it when the clients have paused. A saved view may lack what a lifecycle rule deletes after that. */
+  async listBeforeLag(): Promise<void> {
+    this.#beforeLag = await this.#list();
   }
 
   /** Call it while the clients are paused, before the backup is taken. */
@@ -101,6 +107,13 @@ export class RecoveryCheck {
     }
   }
 
+  /** The operator has aborted these uploads, of which a client may have begun one between two recoveries. */
+  async noteAborted(ids: readonly string[]): Promise<void> {
+    const now = this.#world.caller.now();
+    for (const { isOpen } of this.#world.uploads.filter(({ id }) => ids.includes(id)))
+      await isOpen.change(false, now, async () => ({ endedAt: now, mayHaveApplied: true }));
+  }
+
   /** Returns the refusal, if any. */
   async #complete(upload: Upload): Promise<string | undefined> {
     const name = { Key: upload.key, UploadId: upload.id };
@@ -146,8 +159,11 @@ export class RecoveryCheck {
     const writes = doubtful.filter(
       (one): one is Write => one.kind === 'write' && (isRenamed || one.key === key),
     );
+    const listings = expires(group) ? [this.#beforeLag, this.#atBackup] : [this.#atBackup];
     const wasInBackup = (version: Version): boolean =>
-      (isRenamed ? group.keys : [key]).some((one) => has(this.#atBackup, { ...place, key: one }, version));
+      (isRenamed ? group.keys : [key]).some((one) =>
+        listings.some((listing) => has(listing, { ...place, key: one }, version)),
+      );
     for (const [id, size] of versionsAt(recovered, place).objects)
       if (!wasInBackup([id, size]) && !writes.some((write) => write.size === size))
         this.#report(place, `has ${size} bytes again, which were deleted or replaced before the backup`);
