@@ -114,6 +114,11 @@ export function scopeOf(policy: string): KeyScope | undefined {
   ].find((scope) => [policyOf(scope), policyOf(scope, []), earlierPolicyOf(scope)].includes(policy));
 }
 
+/** Whether it is the policy of a key with which another site writes replicas. */
+export function isReplicationScope(policy: string): boolean {
+  return scopeOf(policy)?.replication === true;
+}
+
 // Stored policies are recognized by their exact text. If this text changes, scopeOf must still accept the old
 // one.
 function policyOf(scope: KeyScope, listing = scope.buckets.includes('*') ? [LIST_BUCKETS] : []): string {

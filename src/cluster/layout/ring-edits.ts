@@ -11,7 +11,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import { Pool } from '../../storage/placement/pool.ts';
 import { classLayoutsOf, type WantedLayout } from '../../storage/placement/wanted-layout.ts';
 import { counted } from '../../base/core/amounts.ts';
-import { narrowerCodeAdvice } from '../reencoding/narrower-code.ts';
+import { narrowerCodeAdvice } from './narrower-code.ts';
 import { withMachineDomains } from './machine-domains.ts';
 import { byCapacity, reweighed } from './weights.ts';
 

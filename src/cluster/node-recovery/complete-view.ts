@@ -6,6 +6,7 @@
 
 import { copyFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isReplicationScope } from '../../auth/policy/key-scope.ts';
 import { makePrivateDirectory } from '../../base/platform/atomic-file.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -26,7 +27,10 @@ import { moveAside } from '../../storage/data-directory/move-aside.ts';
 import type { StoreKeys } from '../../storage/data-directory/node-keys.ts';
 import { gather, type ScanReport, type StoppedNode } from './shard-metadata.ts';
 
-export interface CompletionPlan extends Omit<LaterWritesPlan, 'seals' | 'view' | 'nowMs'> {
+export interface CompletionPlan extends Omit<
+  LaterWritesPlan,
+  'seals' | 'view' | 'isReplicationScope' | 'nowMs'
+> {
   readonly node: StoppedNode;
   readonly keys: StoreKeys;
   /** Fetches the exported records of the other nodes. */
@@ -95,7 +99,7 @@ async function completeCopy(
   const seals = await EmbeddedRecordTable.open(working);
   try {
     const scan = await gather({ nodes: [node], keys, recordFiles: await plan.recordFiles() }, seals);
-    const report = { ...scan, ...(await addLaterWrites({ ...plan, seals, view })) };
+    const report = { ...scan, ...(await addLaterWrites({ ...plan, seals, view, isReplicationScope })) };
     await view.adopt(rebuiltStreamName({ stream, applied: view.position.applied }));
     const keyless = await keylessObjects(view, [node.directory.path]);
     return { ...report, keyless };

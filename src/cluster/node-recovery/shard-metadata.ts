@@ -7,6 +7,7 @@
 
 import { readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isReplicationScope } from '../../auth/policy/key-scope.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import { pathExists } from '../../base/platform/if-exists.ts';
 import { latestFirst, type HistoryState } from '../../metadata/recovery/history-order.ts';
@@ -180,6 +181,7 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
       view,
       nodes,
       completesUploads,
+      isReplicationScope,
       nowMs: systemClock.nowMs(),
       clusterVersion,
       goesBack: plan.goesBack,

@@ -10,7 +10,7 @@ import { PoolSpace, reserveAt, type Reports, type Reserve } from '../../storage/
 import { codeName, type BlobLayout } from '../../storage/placement/blob-layout.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
 import { ProtectedSpace } from '../../storage/placement/protected-space.ts';
-import { narrowerCodeAdvice, type NamedLayout } from './narrower-code.ts';
+import { narrowerCodeAdvice, type NamedLayout } from '../layout/narrower-code.ts';
 
 const START_OR_REMOVE = 'Start every node, or remove a lost one with "predastore node remove ID --force".';
 

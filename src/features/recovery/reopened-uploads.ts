@@ -9,6 +9,7 @@
 //   3. It replaces or hides an older object only if the operator forces that, and never a newer one.
 //   4. An upload that is left open becomes an object only if the operator forces that.
 
+import { isReplicationScope } from '../../auth/policy/key-scope.ts';
 import { MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
 import { getOrCreate } from '../../base/core/maps.ts';
 import { VERSION_6 } from '../../contracts/cluster-version.ts';
@@ -144,7 +145,8 @@ export class ReopenedUploads {
     const parts = (await uploads.parts(address, 0, MULTIPART_PARTS_MAX)).parts.map(({ record }) => record);
     if (parts.length === 0) return undefined;
     const reopened = { bucket, upload, parts };
-    if (isReplica(upload, (id) => accessKeys.get(id))) return { ...reopened, leftOpen: 'replica' };
+    if (isReplica(upload, (id) => accessKeys.get(id), isReplicationScope))
+      return { ...reopened, leftOpen: 'replica' };
     const isIdle =
       this.#isRolledBack(revision) ||
       upload.idleAfter !== undefined ||

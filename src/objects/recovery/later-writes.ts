@@ -42,7 +42,7 @@ import type { View } from '../../metadata/view/view.ts';
 import type { EmbeddedBucket, EmbeddedObject, EmbeddedPart } from '../write/embedded-record.ts';
 import type { EmbeddedRecordTable, FoundEmbeddedRecord } from './embedded-record-table.ts';
 import { FoundBlobs } from './found-blobs.ts';
-import { rebuildMetadata, type BaseView, type RebuildReport } from './metadata-rebuild.ts';
+import { rebuildMetadata, type BaseView, type RebuildPlan, type RebuildReport } from './metadata-rebuild.ts';
 import { NameList, type NamedKeys } from './name-list.ts';
 import { SnapshotLoader } from './snapshot-loader.ts';
 import { ViewFiller } from './view-filler.ts';
@@ -56,6 +56,7 @@ export interface LaterWritesPlan {
   /** It follows no stream while it is changed. */
   readonly view: View;
   readonly completesUploads: boolean;
+  readonly isReplicationScope: RebuildPlan['isReplicationScope'];
   readonly nowMs: number;
   /** Writes that began before this time may be of a history that the view never had. Zero: there are none. */
   readonly foreignUntilMs: number;
@@ -88,13 +89,21 @@ export interface LaterWritesReport extends RebuildReport {
 type Group = readonly FoundEmbeddedRecord[];
 
 export async function addLaterWrites(plan: LaterWritesPlan): Promise<LaterWritesReport> {
-  const { seals, view, completesUploads, nowMs } = plan;
+  const { seals, view, completesUploads, isReplicationScope, nowMs } = plan;
   seals.flush();
   const blobs = new FoundBlobs(seals, EVERY_NODE);
   const base = new LaterWrites(plan, blobs);
   const { applied } = view.position;
   const relocated = await relocateRecords(plan, blobs);
-  const report = await rebuildMetadata({ seals, view, nodes: EVERY_NODE, completesUploads, nowMs, base });
+  const report = await rebuildMetadata({
+    seals,
+    view,
+    nodes: EVERY_NODE,
+    completesUploads,
+    isReplicationScope,
+    nowMs,
+    base,
+  });
   // Below cluster version 6, this skips the numbers of the snapshots that were taken after the position.
   if (view.position.applied > applied) await new SnapshotLoader(view, new ViewFiller(view)).finish([]);
   const { appliedMs, overwritten } = base;

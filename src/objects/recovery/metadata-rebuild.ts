@@ -110,6 +110,8 @@ export interface RebuildPlan {
   readonly nodes: ScannedNodes;
   /** If true, uploads that may have been completed become objects. Otherwise they are reopened. */
   readonly completesUploads: boolean;
+  /** Whether a policy is that of another site's key, whose uploads are replicas. */
+  readonly isReplicationScope: (policy: string) => boolean;
   /** A date after this time was made by a wrong clock. */
   readonly nowMs: number;
   /** As the disks show it. Absent: the upgrade was not finalized. */
@@ -538,9 +540,9 @@ class MetadataRebuild {
   }
 
   #mayComplete(upload: UploadRecord, parts: readonly PartRecord[]): boolean {
-    const { completesUploads, view } = this.#plan;
+    const { completesUploads, isReplicationScope, view } = this.#plan;
     if (!completesUploads || this.#replay?.hasUpload(upload.id) === true) return false;
-    if (isReplica(upload, (id) => view.decoded.accessKeys.get(id)?.record)) return false;
+    if (isReplica(upload, (id) => view.decoded.accessKeys.get(id)?.record, isReplicationScope)) return false;
     return !this.#idle.isIdle(upload, parts) && parts.every(({ number }, at) => number === at + 1);
   }
 

@@ -10,7 +10,6 @@
 //   2. A later recovery does not judge again what an earlier one has left for the operator to decide.
 
 import { createHash } from 'node:crypto';
-import { scopeOf } from '../../auth/policy/key-scope.ts';
 import { composeVersionId } from '../../base/core/ids.ts';
 import { MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
 import { VERSION_5, VERSION_6 } from '../../contracts/cluster-version.ts';
@@ -35,10 +34,11 @@ const PAGE_ROWS = 500;
 export function isReplica(
   { replicaModified, initiator = '' }: UploadRecord,
   accessKey: (id: string) => AccessKeyRecord | undefined,
+  isReplicationScope: (policy: string) => boolean,
 ): boolean {
   if (replicaModified !== undefined) return true;
   const policy = accessKey(initiator.slice(initiator.lastIndexOf('/') + 1))?.policy;
-  return policy !== undefined && scopeOf(policy)?.replication === true;
+  return policy !== undefined && isReplicationScope(policy);
 }
 
 export function lastPartTime(parts: readonly PartRecord[]): string {

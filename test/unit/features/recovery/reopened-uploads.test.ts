@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from '@jest/globals';
-import { policyWithScope } from '../../../../src/auth/policy/key-scope.ts';
+import { isReplicationScope, policyWithScope } from '../../../../src/auth/policy/key-scope.ts';
 import { bodyOf } from '../../../../src/base/core/body.ts';
 import { ReopenedUploads } from '../../../../src/features/recovery/reopened-uploads.ts';
 import { decodePart, decodeUpload, encodeRecord } from '../../../../src/metadata/records/record-codec.ts';
@@ -61,6 +61,7 @@ const plan = (completesUploads) => ({
   seals: bench.seals,
   view: bench.view,
   completesUploads,
+  isReplicationScope,
   nowMs: AT + HOUR,
 });
 
