@@ -2,7 +2,7 @@
 // from the records, whether or not it replicates.
 //
 // A version is claimed while it is pending or failed for a site that exists, and while its destination is
-// being verified. One that is left out on purpose is not. A copy that lacks only what its store does not
+// being verified or is in doubt (loss-doubts.ts). One that is left out on purpose is not. A copy that lacks only what its store does not
 // implement counts as delivered.
 
 import type { Clock } from '../../base/platform/clock.ts';
@@ -10,6 +10,7 @@ import type { BucketRecord } from '../../contracts/records.ts';
 import type { ReplicationClaim } from '../../objects/removal.ts';
 import { replicationRules } from '../../objects/replication-rules.ts';
 import { unfinishedAt, type Controls } from './controls.ts';
+import type { LossDoubts } from './loss-doubts.ts';
 import type { ReplicationSites } from './sites/replication-sites.ts';
 import { statesOf } from './status/version-state.ts';
 
@@ -19,18 +20,21 @@ const CACHE_MS = 1_000;
 export interface ClaimParts {
   readonly sites: Pick<ReplicationSites, 'route'>;
   readonly controls: Pick<Controls, 'unfinished'>;
+  readonly doubts: Pick<LossDoubts, 'of' | 'answers'>;
   readonly clock: Clock;
 }
 
 export function claimsOf({
   sites,
   controls,
+  doubts,
   clock,
 }: ClaimParts): (bucket: BucketRecord) => Promise<ReplicationClaim> {
-  let cached: { readonly atMs: number; readonly read: ReturnType<Controls['unfinished']> } | undefined;
+  let cached: { readonly atMs: number; readonly answers: number; readonly read: ReturnType<Controls['unfinished']> } | undefined;
   return async (bucket) => {
-    if (cached === undefined || clock.monotonicMs() - cached.atMs >= CACHE_MS)
-      cached = { atMs: clock.monotonicMs(), read: controls.unfinished() };
+    const inDoubt = await doubts.of(bucket);
+    if (cached?.answers !== doubts.answers || clock.monotonicMs() - cached.atMs >= CACHE_MS)
+      cached = { atMs: clock.monotonicMs(), answers: doubts.answers, read: controls.unfinished() };
     const verifications = await cached.read;
     return (key, record) => {
       const states = statesOf(sites, bucket, { key, record });
@@ -42,6 +46,7 @@ export function claimsOf({
         const isThere =
           state === undefined || (state.state === 'excluded' && state.exclusion === 'not-implemented');
         if (!isThere) return state.state !== 'excluded' || state.exclusion === 'no-access';
+        if (inDoubt.has(rule.Destination.Bucket)) return true;
         return unfinishedAt(verifications, route.siteName, bucket.name).length > 0;
       });
     };

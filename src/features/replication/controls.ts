@@ -50,6 +50,8 @@ export interface Scope {
   readonly refill?: boolean;
   /** The site may have been recovered, so it may lack even the versions that came from it. */
   readonly recovered?: boolean;
+  /** Only what the site has lost or discarded is sent again. Releases up to 0.8.0 verify everything. */
+  readonly lossesOnly?: boolean;
 }
 
 /** The requests up to `request` are done, except at the sites in `behind`, which have their own numbers. */
@@ -248,7 +250,7 @@ function verificationsIn(stored: Stored): readonly Verification[] {
 }
 
 function isPartOf(part: Scope, whole: Scope): boolean {
-  const isSameKind = part.refill === whole.refill && part.recovered === whole.recovered;
+  const isSameKind = (['refill', 'recovered', 'lossesOnly'] as const).every((kind) => part[kind] === whole[kind]);
   return isSameKind && part.site === whole.site && part.bucket === (whole.bucket ?? part.bucket);
 }
 

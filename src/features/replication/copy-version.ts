@@ -4,7 +4,8 @@
 //   1. Every version is sent with its id, a null version with its internal one. Predastore orders versions by
 //      id.
 //   2. A store that orders versions by arrival gets no version after a newer one of the same key.
-//   3. A replica is not sent to a bucket that it came from, unless an operator asks for a refill.
+//   3. A replica is not sent to a bucket that it came from, unless an operator asks for a refill, or that
+//      bucket still lists the version and has lost its bytes.
 //   4. Nothing is sent to a Predastore bucket without versioning, where it would replace a client's object.
 //   5. Verification of a completed copy never weakens its lock, and never undoes a later change there.
 //   6. A delete marker that a lifecycle rule may have written is not sent (objects/removal.ts).
@@ -40,6 +41,7 @@ import {
   wouldHideNullVersion,
   WORTH_ASKING_BYTES,
 } from './find-copy.ts';
+import { lossOfCopy } from './find-loss.ts';
 import { travelsInParts } from './part-plan.ts';
 import type { SiteAnswer, SiteDone, SiteRefusal } from './remote-site.ts';
 import {
@@ -68,6 +70,7 @@ const REASON_LENGTH_MAX = 64;
 const SKIPPED = { kind: 'skipped' } as const;
 const NEEDS_UPGRADE: SiteRefusal = { kind: 'refused', status: 409, reason: 'DestinationNeedsUpgrade' };
 const LONGER_RETENTION: SiteRefusal = { kind: 'refused', status: 409, reason: 'DestinationRetainsLonger' };
+const PARTLY_LOST: SiteRefusal = { kind: 'refused', status: 409, reason: 'LockedCopyPartlyLost' };
 /** The empty name keeps nodes of earlier releases from sending the version when they verify copies. */
 const SUPERSEDED: CopyRecord = { state: 'SKIPPED', reason: 'Superseded', version: '' };
 const POSSIBLE_EXPIRY: CopyRecord = { state: 'SKIPPED', reason: 'PossibleExpiry' };
@@ -108,6 +111,32 @@ async function endWithoutTransfer(
   parts: CopyParts,
   version: AddressedVersion,
 ): Promise<CopyEnding | undefined> {
+  const loss = await lossOfCopy(version);
+  if (typeof loss === 'object') return fail(parts, version, loss);
+  if (loss === 'lost' || loss === 'locked' || loss === 'unavailable') return withholdRepair(parts, version, loss);
+  if (loss === 'discarded') return compareWithCopy(parts, { ...version, isRecovered: true });
+  if (loss === undefined || version.isLossCheck !== true) return compareWithCopy(parts, version);
+  return version.pendingWork === undefined ? SKIPPED : compareWithCopy(parts, { ...version, isVerified: false });
+}
+
+/** The destination lists the version, but cannot read it. Resolves with undefined if it takes the bytes. */
+async function withholdRepair(
+  parts: CopyParts,
+  version: AddressedVersion,
+  loss: 'lost' | 'locked' | 'unavailable',
+): Promise<CopyEnding | undefined> {
+  const { record, rule, copy, destination, remote, isRefill } = version;
+  // The change would travel with the bytes.
+  if (hasUnsentChange(record, rule) && !takesReplicas(rule) && isRefill !== true)
+    return skip(parts, version, { ...nameOf(copy), ...REPLICA_CHANGE });
+  if (loss === 'locked') return fail(parts, version, PARTLY_LOST);
+  if (loss === 'lost') return destination.refusal && fail(parts, version, destination.refusal);
+  if (copy?.state !== 'PENDING' || needsVerification(version)) await recordCopy(parts, version, pending(version));
+  parts.onTransfer?.();
+  throw new PredastoreError('shards-unavailable', `its copy waits for a node or a disk of ${remote.siteName}`);
+}
+
+async function compareWithCopy(parts: CopyParts, version: AddressedVersion): Promise<CopyEnding | undefined> {
   const isOrigin = await isOriginOf(version);
   const isThere = isOrigin === 'yes' || (await hasCopy(parts, version));
   if (isThere === true) return updateCopy(parts, version, isOrigin !== 'no');
@@ -224,7 +253,9 @@ async function createCopy(
   );
   if (answer === undefined) return gone(version);
   if (answer.kind === 'refused') return fail(parts, version, answer);
-  const name = nameIn(answer, record);
+  // The origin of a null version keeps that name for it when it takes the bytes again.
+  const isOriginal = destination.store === 'predastore' && answer.headers['x-amz-version-id'] === NULL_VERSION && cameFrom(record, destination) === 'yes';
+  const name = isOriginal ? {} : nameIn(answer, record);
   if (destination.store !== 'other' && name.version === '') return fail(parts, version, NOT_VERSIONED);
   // The copy may be from an earlier attempt whose reply was lost, and so lack the changes since then.
   const changes = [...new Set([...unsentProperties(record), ...ignoredLocks(parts, version, name.version)])];

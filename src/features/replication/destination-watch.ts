@@ -1,6 +1,7 @@
 // Requests a verification when a destination is no longer the one that the records speak of, because they
 // would otherwise say that an empty bucket has everything. That happens when a site or a rule begins to point
-// elsewhere, when the bucket there is created again, and when either site is recovered.
+// elsewhere, when the bucket there is created again, and when either site is recovered. If the bucket has
+// only lost or discarded versions, the verification sends those and no others.
 //
 // The addresses of sites and the identities of their buckets are stored in the cluster. The destinations of
 // rules are remembered only by the leader: a record names its destination, unless an earlier release wrote
@@ -9,7 +10,7 @@
 import { createHash } from 'node:crypto';
 import type { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
-import { destinationOf } from '../../contracts/replica.ts';
+import { destinationOf, LOSSES_UNKNOWN, NO_LOSSES } from '../../contracts/replica.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import { inParallel } from '../../base/platform/parallel.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -92,6 +93,7 @@ export class DestinationWatch {
       if (destination.refusal !== undefined)
         problem ??= `the bucket ${target.to} at ${name} answers ${destination.refusal.reason}`;
       else if (destination.failure !== undefined) problem ??= `ListBuckets fails: ${destination.failure}`;
+      else if ((destination.losses ?? NO_LOSSES) !== NO_LOSSES) problem ??= lossesText(name, target, destination);
       else {
         const doubt = await this.#known.doubtAbout({ ...target, site: site.config }, destination);
         problem ??= doubt;
@@ -113,8 +115,13 @@ export class DestinationWatch {
   }
 
   #note(place: Place, destination: Destination): Promise<void> {
-    return this.#known.note(place, destination, async () => {
+    return this.#known.note(place, destination, async (change) => {
       const scope = { site: place.site.name, bucket: place.bucket.name };
+      if (change === 'losses') {
+        await this.#parts.controls.verify({ ...scope, lossesOnly: true });
+        this.#parts.logger.warn('a destination has lost or discarded versions, so it is verified', scope);
+        return;
+      }
       await this.#parts.controls.verify({ ...scope, recovered: true });
       this.#parts.logger.warn('a destination was deleted, replaced or recovered, so it is verified', scope);
     });
@@ -187,4 +194,10 @@ export class DestinationWatch {
     this.#destinations.set(bucket.id, now);
     return isReplaced;
   }
+}
+
+function lossesText(site: string, { to }: Target, { losses }: Destination): string {
+  return losses === LOSSES_UNKNOWN
+    ? `${site} does not know yet whether it can read the bucket ${to}; see "predastore status" there`
+    : `${site} cannot read some versions of the bucket ${to}; see "predastore lost list" there`;
 }

@@ -1,15 +1,15 @@
-// What a destination bucket says about itself: which store it is in, whether it has versioning, and which
-// bucket it is.
+// What a destination bucket says about itself: which store it is in, whether it has versioning, which bucket
+// it is, and what it has lost.
 
 import { LRUCache } from 'lru-cache';
-import { BUCKET_CREATED_HEADER, BUCKET_ID_HEADER, METADATA_EPOCH_HEADER } from '../../contracts/replica.ts';
+import { ASK_LOSSES_HEADER, BUCKET_CREATED_HEADER, BUCKET_ID_HEADER, BUCKET_LOSSES_HEADER, DISCARD_SEPARATOR, METADATA_EPOCH_HEADER } from '../../contracts/replica.ts';
 import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { parseXml } from '../../s3/gateway/xml-parser.ts';
 import { ownerHeadersOf } from './copy-headers.ts';
-import type { RemoteSite, SiteAnswer, SiteRefusal } from './remote-site.ts';
+import type { RemoteSite, SiteAnswer, SiteDone, SiteRefusal } from './remote-site.ts';
 import { ASK_VERSIONING } from './store-reply.ts';
 
 /**
@@ -34,6 +34,10 @@ export interface Destination {
   readonly createdMs?: number;
   /** See METADATA_EPOCH_HEADER. Releases up to 0.7.0 do not send it. */
   readonly epoch?: string;
+  /** See BUCKET_LOSSES_HEADER. Releases up to 0.8.0 do not send it. */
+  readonly losses?: string;
+  /** Changes with every discard in the bucket. */
+  readonly lastDiscard?: string;
   /** Why `createdMs` is absent, unless the store has refused to tell. */
   readonly failure?: string;
   /** Another store says that the bucket has never had versioning. It may return version ids all the same. */
@@ -99,7 +103,7 @@ export class Destinations {
 
   async #request(target: Target): Promise<Destination> {
     const { site, onDescribed } = this.#parts;
-    const answer = await site.bucket(target.to, ownerHeadersOf(target.rule)).send(ASK_VERSIONING);
+    const answer = await askBucket(site, target);
     const destination = predastoreIn(answer) ?? (await this.#otherStore(target.to, answer));
     await onDescribed(target, destination);
     return destination;
@@ -134,6 +138,18 @@ export class Destinations {
   }
 }
 
+function askBucket(site: DestinationsParts['site'], { to, rule }: Target): Promise<SiteAnswer> {
+  return site.bucket(to, ownerHeadersOf(rule)).send({ ...ASK_VERSIONING, headers: { [ASK_LOSSES_HEADER]: 'true' } });
+}
+
+/** Uses no cache. Resolves with undefined for another store. */
+export async function describePredastore(
+  site: DestinationsParts['site'],
+  target: Target,
+): Promise<Destination | undefined> {
+  return predastoreIn(await askBucket(site, target));
+}
+
 /** Undefined for another store. */
 function predastoreIn(answer: SiteAnswer): Destination | undefined {
   const { [BUCKET_ID_HEADER]: id, [BUCKET_CREATED_HEADER]: created, server } = answer.headers ?? {};
@@ -143,13 +159,22 @@ function predastoreIn(answer: SiteAnswer): Destination | undefined {
   if (answer.kind === 'refused') return { store: 'predastore', refusal: answer };
   const refusal = answer.text.includes('<Status>Enabled</Status>') ? {} : { refusal: NOT_VERSIONED };
   if (!isIdentified) return { store: 'earlier-predastore', ...refusal };
-  const epoch = answer.headers[METADATA_EPOCH_HEADER];
   return {
     store: 'predastore',
     id,
     createdMs: Date.parse(created),
-    ...(typeof epoch === 'string' && { epoch }),
+    ...stateIn(answer),
     ...refusal,
+  };
+}
+
+function stateIn({ headers }: SiteDone): Pick<Destination, 'epoch' | 'lastDiscard' | 'losses'> {
+  const { [METADATA_EPOCH_HEADER]: epochs, [BUCKET_LOSSES_HEADER]: losses } = headers;
+  const [epoch, lastDiscard] = typeof epochs === 'string' ? epochs.split(DISCARD_SEPARATOR) : [];
+  return {
+    ...(epoch !== undefined && { epoch }),
+    ...(lastDiscard !== undefined && { lastDiscard }),
+    ...(typeof losses === 'string' && { losses }),
   };
 }
 

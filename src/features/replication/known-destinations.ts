@@ -1,5 +1,5 @@
-// Remembers, for all future leaders, which bucket each destination was when versions were sent to it.
-// docs/internals/metadata-formats.md has the format.
+// Remembers, for all future leaders, which bucket each destination was when versions were sent to it, and
+// which of its losses were verified. docs/internals/metadata-formats.md has the format.
 //
 // The KV bucket has 1 MiB, which leases share, and a value has 4 KiB. So names and identities are short
 // hashes, and the source buckets share 256 values of a limited size.
@@ -9,19 +9,23 @@ import { PredastoreError } from '../../base/core/errors.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { SiteConfig } from '../../contracts/config/config.ts';
 import { fields, firstVersion, mapOf, parsed, text } from '../../contracts/stored-fields.ts';
+import { LOSSES_UNKNOWN, NO_LOSSES } from '../../contracts/replica.ts';
 import type { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
 import { NO_BUCKET, type Destination, type Target } from './destination.ts';
 
 const KEY_PREFIX = 'replication-destinations.';
 const HASH_LENGTH = 8;
 const ADDRESS_LENGTH = 4;
-/** About 3.3 KiB. The values have room for 10,000 destinations, although they fill unevenly. */
+/** From 3.3 to 3.9 KiB. The values have room for 10,000 destinations, although they fill unevenly. */
 const ENTRIES_MAX = 78;
 /** Stored for a bucket that gets versions before its identity is known. Any identity differs from it. */
 const UNKNOWN = 'unknown';
 /** Stored for a known bucket that no longer exists. */
 const GONE = 'gone';
 const valueFields = fields({ v: firstVersion, seen: mapOf(text) }, {});
+
+/** `losses`: it is the same bucket, but has lost or discarded versions. */
+export type Change = 'replaced' | 'losses';
 
 type Seen = Readonly<Record<string, string>>;
 
@@ -66,8 +70,8 @@ export class KnownDestinations {
   }
 
   /** Calls `onChange` before it stores another identity, so that the next leader repeats a failed call. */
-  note(place: Place, destination: Destination, onChange: () => Promise<void>): Promise<void> {
-    const identity = identityOf(destination);
+  note(place: Place, destination: Destination, onChange: (change: Change) => Promise<void>): Promise<void> {
+    const identity = identityOf(destination) + lossesOf(destination);
     // A verification would fail every version while a new bucket has no versioning yet.
     if (destination.refusal !== undefined && identity !== GONE) return Promise.resolve();
     return this.#changes.run(async () => {
@@ -76,10 +80,10 @@ export class KnownDestinations {
       const known = knownIn(seen, place);
       const entry = { [nameOf(place)]: addressOf(place) + identity };
       let next = isNews(known, identity) ? this.#withRoom({ ...seen, ...entry }) : undefined;
-      if (next !== undefined && known !== undefined && !identity.startsWith(known)) {
-        await onChange();
+      if (next !== undefined && known !== undefined && !identity.startsWith(known.slice(0, 2 * HASH_LENGTH))) {
+        await onChange('replaced');
         next = this.#withRoom({ ...next, ...this.#rulesEntry(place.bucket) }) ?? next;
-      }
+      } else if (next !== undefined && lossesOf(destination) !== '') await onChange('losses');
       if (next !== undefined || this.#unstored.has(key)) await this.#write(key, next ?? seen, sequence);
     });
   }
@@ -141,6 +145,21 @@ export class KnownDestinations {
   }
 }
 
+/**
+ * Whether the replicating node has requested every verification that `destination` calls for. Without a
+ * stored identity that cannot be told, so only a bucket with unreadable versions is in doubt.
+ */
+export async function isNoted(
+  values: Pick<KvBucket, 'read'>,
+  place: Place,
+  destination: Destination,
+): Promise<boolean> {
+  const stored = await values.read(keyOf(place.bucket));
+  const known = knownIn(parsed(valueFields, stored?.payload)?.seen ?? {}, place);
+  if (known === undefined) return destination.losses === NO_LOSSES;
+  return known.startsWith(identityOf(destination) + lossesOf(destination));
+}
+
 /** The bucket that the site had at another address counts as gone. */
 function knownIn(seen: Seen, place: Place): string | undefined {
   const entry = seen[nameOf(place)];
@@ -158,6 +177,12 @@ function identityOf({ id, createdMs, epoch, refusal }: Destination): string {
   if (refusal?.reason === NO_BUCKET.reason) return GONE;
   const bucket = id ?? createdMs?.toString();
   return bucket === undefined ? UNKNOWN : shortHash(bucket) + (epoch === undefined ? '' : shortHash(epoch));
+}
+
+/** Follows the identity. It is empty if there is nothing to verify, or if the site cannot tell yet. */
+function lossesOf({ losses = LOSSES_UNKNOWN, lastDiscard = '' }: Destination): string {
+  const isSound = losses === NO_LOSSES && lastDiscard === '';
+  return isSound || losses === LOSSES_UNKNOWN ? '' : shortHash(`${losses} ${lastDiscard}`);
 }
 
 function keyOf(bucket: Place['bucket']): string {

@@ -32,7 +32,7 @@ const HELD =
 
 export type TermAccess = Pick<
   SiteReplicatorParts,
-  'site' | 'destinations' | 'bucketOf' | 'pendingOnly' | 'isRefill' | 'isRecovered'
+  'site' | 'destinations' | 'bucketOf' | 'pendingOnly' | 'isRefill' | 'isRecovered' | 'isLossCheck'
 >;
 
 export interface LeaderTermParts extends Pick<Runtime, 'clock' | 'logger'> {
@@ -318,6 +318,10 @@ export class LeaderTerm {
       bucketOf: (id) => (this.#held.has(id) ? undefined : this.#buckets.get(id)?.record),
       isRefill: (bucket) => this.#unfinished(name, bucket).some(({ refill }) => refill === true),
       isRecovered: (bucket) => this.#unfinished(name, bucket).some(({ recovered }) => recovered === true),
+      isLossCheck: (bucket) => {
+        const requests = this.#unfinished(name, bucket);
+        return requests.length > 0 && requests.every(({ lossesOnly }) => lossesOnly === true);
+      },
       pendingOnly: (id) => this.inventory.only(id, (counts) => (counts.get(name)?.pendingVersions ?? 0) > 0),
     };
     const replicator = this.#parts.newSiteReplicator(access, stopping.signal);

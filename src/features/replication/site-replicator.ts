@@ -42,6 +42,8 @@ export interface SiteReplicatorParts extends CopyParts, Pick<Runtime, 'logger' |
   readonly isRefill: (bucket: BucketRecord) => boolean;
   /** Whether the running verification is to ask even the origin of a replica for it. */
   readonly isRecovered: (bucket: BucketRecord) => boolean;
+  /** Whether it is to send only what the destination has lost or discarded. */
+  readonly isLossCheck: (bucket: BucketRecord) => boolean;
   readonly onResult: (ending: CopyEnding) => void;
 }
 
@@ -166,6 +168,7 @@ export class SiteReplicator {
     const { sites, site } = this.#parts;
     const isRefill = verify && this.#parts.isRefill(bucket);
     const isRecovered = verify && this.#parts.isRecovered(bucket);
+    const isLossCheck = verify && this.#parts.isLossCheck(bucket);
     const rules = replicationRules(bucket, key, record);
     return rules.flatMap((rule) => {
       const pendingWork = pendingFor(bucket, record, rule, rules);
@@ -178,7 +181,7 @@ export class SiteReplicator {
       const route = sites.route(bucket, rule, record);
       if (route.kind !== 'allowed' || route.siteName !== site.config.name) return [];
       const to = route.bucket;
-      return [{ bucket, key, record, rule, to, pendingWork, isVerified: verify, isRefill, isRecovered }];
+      return [{ bucket, key, record, rule, to, pendingWork, isVerified: verify, isRefill, isRecovered, isLossCheck }];
     });
   }
 

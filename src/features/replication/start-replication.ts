@@ -8,6 +8,7 @@ import { deriveSecret } from '../../base/platform/master-key.ts';
 import { openChangeFeed } from './change-feed.ts';
 import { claimsOf } from './claims.ts';
 import { Controls } from './controls.ts';
+import { LossDoubts } from './loss-doubts.ts';
 import { OpenUploads } from './open-uploads.ts';
 import { previewRefill } from './refill-preview.ts';
 import { refilledSite, refillVersions } from './refill-versions.ts';
@@ -57,7 +58,8 @@ function startReplicator(node: FeatureContext, sites: ReplicationSites, runtime:
   const common = { buckets: metadata.buckets, reader, objects, sites, newRequestId, clock, random, logger };
   const lease = new LeaderLease({ values, clock, holder, key: LEASE_KEY });
   const controls = new Controls(values, clock, lease, metadata);
-  node.objectContext.replicationClaims.source = claimsOf({ sites, controls, clock });
+  const doubts = new LossDoubts({ sites, values, controls, clock, logger });
+  node.objectContext.replicationClaims.source = claimsOf({ sites, controls, doubts, clock });
   const report = new StatusReport({ ...common, saved: new SavedCounts(values), metrics });
   const replicator = new Replicator({
     ...common,

@@ -54,6 +54,8 @@ export interface VersionToCopy extends ObjectLocator {
   readonly isRefill?: boolean;
   /** The destination was recovered, so it may have lost the originals of the replicas that are here. */
   readonly isRecovered?: boolean;
+  /** The verification concerns only what the destination has lost or discarded. */
+  readonly isLossCheck?: boolean;
   /** The bucket was missing for an older version of the key a moment ago. */
   readonly wasBucketMissing?: boolean;
   /** The transfer has to wait. If the destination lacks the version, it is only recorded as pending. */

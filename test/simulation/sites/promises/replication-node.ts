@@ -6,6 +6,7 @@ import { destinationOf } from '../../../../src/contracts/replica.ts';
 import { BandwidthLimit } from '../../../../src/features/replication/bandwidth-limit.ts';
 import { claimsOf } from '../../../../src/features/replication/claims.ts';
 import { Controls } from '../../../../src/features/replication/controls.ts';
+import { LossDoubts } from '../../../../src/features/replication/loss-doubts.ts';
 import { OpenUploads } from '../../../../src/features/replication/open-uploads.ts';
 import { refillVersions } from '../../../../src/features/replication/refill-versions.ts';
 import { RemoteSite } from '../../../../src/features/replication/remote-site.ts';
@@ -33,7 +34,8 @@ export function startReplicationNode({ bench, values, lease, to, deletionGate, c
   const newRequestId = () => bench.requestId();
   const common = { buckets: metadata.buckets, reader, objects, sites, newRequestId, clock, random, logger };
   const controls = new Controls(values, clock, lease, WITHOUT_RECORDS);
-  bench.context.replicationClaims.source = claimsOf({ sites, controls, clock });
+  const doubts = new LossDoubts({ sites, values, controls, clock, logger });
+  bench.context.replicationClaims.source = claimsOf({ sites, controls, doubts, clock });
   const report = new StatusReport({ ...common, saved: new SavedCounts(values), metrics });
   const replicator = new Replicator({
     ...common,

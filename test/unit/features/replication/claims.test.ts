@@ -25,6 +25,7 @@ test.each([
     { sites: [{ name: 'far', accounts: [] }] },
   ],
   ['a replicated version during a verification', COMPLETED, { verifications: [{ site: 'far' }] }],
+  ['a replicated version whose destination may have lost it', COMPLETED, { doubts: [ARN] }],
 ])('%s is claimed', async (_title, fields, situation) => {
   expect(await isClaimed(fields, situation)).toBe(true);
 });
@@ -70,6 +71,7 @@ async function isClaimed(
   {
     sites = [{ name: 'far', accounts: ['*'] }],
     verifications = [],
+    doubts = [],
     progress = { request: 0, behind: [] },
     Status = 'Enabled',
   },
@@ -84,6 +86,7 @@ async function isClaimed(
         progress,
       }),
     },
+    doubts: { of: async () => new Set(doubts), answers: 0 },
     clock: new TestClock(),
   })(bucket);
   return claim('key', { size: 1, modified: '2026-01-01T00:00:00.000Z', request: 'r', ...fields });
