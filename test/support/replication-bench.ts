@@ -183,7 +183,8 @@ export class ReplicationBench {
   /** The keys whose current version lifecycle rules must leave alone. */
   async claimedKeys(name) {
     const { held, heldBuckets } = this.#store.metadata;
-    const parts = { sites: this.#sites(), controls: this.controls, clock: this.clock };
+    const doubts = { of: async () => new Set(), answers: 0 };
+    const parts = { sites: this.#sites(), controls: this.controls, doubts, clock: this.clock };
     const isClaimed = await claimsOf(parts)(heldBuckets.get(name).record);
     return [...held].flatMap(([place, { record }]) => {
       const [bucketId, key] = place.split('\0');

@@ -2,8 +2,8 @@
 // from the records, whether or not it replicates.
 //
 // A version is claimed while it is pending or failed for a site that exists, and while its destination is
-// being verified or is in doubt (loss-doubts.ts). One that is left out on purpose is not. A copy that lacks only what its store does not
-// implement counts as delivered.
+// being verified or is in doubt (loss-doubts.ts). One that is left out on purpose is not. A copy that lacks
+// only what its store does not implement counts as delivered.
 
 import type { Clock } from '../../base/platform/clock.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
@@ -30,7 +30,9 @@ export function claimsOf({
   doubts,
   clock,
 }: ClaimParts): (bucket: BucketRecord) => Promise<ReplicationClaim> {
-  let cached: { readonly atMs: number; readonly answers: number; readonly read: ReturnType<Controls['unfinished']> } | undefined;
+  let cached:
+    | { readonly atMs: number; readonly answers: number; readonly read: ReturnType<Controls['unfinished']> }
+    | undefined;
   return async (bucket) => {
     const inDoubt = await doubts.of(bucket);
     if (cached?.answers !== doubts.answers || clock.monotonicMs() - cached.atMs >= CACHE_MS)

@@ -250,7 +250,9 @@ function verificationsIn(stored: Stored): readonly Verification[] {
 }
 
 function isPartOf(part: Scope, whole: Scope): boolean {
-  const isSameKind = (['refill', 'recovered', 'lossesOnly'] as const).every((kind) => part[kind] === whole[kind]);
+  const isSameKind = (['refill', 'recovered', 'lossesOnly'] as const).every(
+    (kind) => part[kind] === whole[kind],
+  );
   return isSameKind && part.site === whole.site && part.bucket === (whole.bucket ?? part.bucket);
 }
 

@@ -113,10 +113,13 @@ async function endWithoutTransfer(
 ): Promise<CopyEnding | undefined> {
   const loss = await lossOfCopy(version);
   if (typeof loss === 'object') return fail(parts, version, loss);
-  if (loss === 'lost' || loss === 'locked' || loss === 'unavailable') return withholdRepair(parts, version, loss);
+  if (loss === 'lost' || loss === 'locked' || loss === 'unavailable')
+    return withholdRepair(parts, version, loss);
   if (loss === 'discarded') return compareWithCopy(parts, { ...version, isRecovered: true });
   if (loss === undefined || version.isLossCheck !== true) return compareWithCopy(parts, version);
-  return version.pendingWork === undefined ? SKIPPED : compareWithCopy(parts, { ...version, isVerified: false });
+  return version.pendingWork === undefined
+    ? SKIPPED
+    : compareWithCopy(parts, { ...version, isVerified: false });
 }
 
 /** The destination lists the version, but cannot read it. Resolves with undefined if it takes the bytes. */
@@ -131,9 +134,13 @@ async function withholdRepair(
     return skip(parts, version, { ...nameOf(copy), ...REPLICA_CHANGE });
   if (loss === 'locked') return fail(parts, version, PARTLY_LOST);
   if (loss === 'lost') return destination.refusal && fail(parts, version, destination.refusal);
-  if (copy?.state !== 'PENDING' || needsVerification(version)) await recordCopy(parts, version, pending(version));
+  if (copy?.state !== 'PENDING' || needsVerification(version))
+    await recordCopy(parts, version, pending(version));
   parts.onTransfer?.();
-  throw new PredastoreError('shards-unavailable', `its copy waits for a node or a disk of ${remote.siteName}`);
+  throw new PredastoreError(
+    'shards-unavailable',
+    `its copy waits for a node or a disk of ${remote.siteName}`,
+  );
 }
 
 async function compareWithCopy(parts: CopyParts, version: AddressedVersion): Promise<CopyEnding | undefined> {
@@ -253,9 +260,7 @@ async function createCopy(
   );
   if (answer === undefined) return gone(version);
   if (answer.kind === 'refused') return fail(parts, version, answer);
-  // The origin of a null version keeps that name for it when it takes the bytes again.
-  const isOriginal = destination.store === 'predastore' && answer.headers['x-amz-version-id'] === NULL_VERSION && cameFrom(record, destination) === 'yes';
-  const name = isOriginal ? {} : nameIn(answer, record);
+  const name = isNullOriginal(answer, version) ? {} : nameIn(answer, record);
   if (destination.store !== 'other' && name.version === '') return fail(parts, version, NOT_VERSIONED);
   // The copy may be from an earlier attempt whose reply was lost, and so lack the changes since then.
   const changes = [...new Set([...unsentProperties(record), ...ignoredLocks(parts, version, name.version)])];
@@ -373,6 +378,11 @@ async function withoutRefusedRetention<Result>(
       return result;
   }
   return send({ ...version, record });
+}
+
+/** The origin of a null version keeps that name for it when it takes the bytes again. */
+function isNullOriginal({ headers }: SiteDone, { record, destination }: AddressedVersion): boolean {
+  return headers['x-amz-version-id'] === NULL_VERSION && cameFrom(record, destination) === 'yes';
 }
 
 /** The id and ETag of the copy, if they differ from ours. A store without versions gives no id. */

@@ -93,7 +93,8 @@ export class DestinationWatch {
       if (destination.refusal !== undefined)
         problem ??= `the bucket ${target.to} at ${name} answers ${destination.refusal.reason}`;
       else if (destination.failure !== undefined) problem ??= `ListBuckets fails: ${destination.failure}`;
-      else if ((destination.losses ?? NO_LOSSES) !== NO_LOSSES) problem ??= lossesText(name, target, destination);
+      else if ((destination.losses ?? NO_LOSSES) !== NO_LOSSES)
+        problem ??= lossesText(name, target, destination);
       else {
         const doubt = await this.#known.doubtAbout({ ...target, site: site.config }, destination);
         problem ??= doubt;

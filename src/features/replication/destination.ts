@@ -2,7 +2,14 @@
 // it is, and what it has lost.
 
 import { LRUCache } from 'lru-cache';
-import { ASK_LOSSES_HEADER, BUCKET_CREATED_HEADER, BUCKET_ID_HEADER, BUCKET_LOSSES_HEADER, DISCARD_SEPARATOR, METADATA_EPOCH_HEADER } from '../../contracts/replica.ts';
+import {
+  ASK_LOSSES_HEADER,
+  BUCKET_CREATED_HEADER,
+  BUCKET_ID_HEADER,
+  BUCKET_LOSSES_HEADER,
+  DISCARD_SEPARATOR,
+  METADATA_EPOCH_HEADER,
+} from '../../contracts/replica.ts';
 import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { messageOf } from '../../base/core/errors.ts';
@@ -139,7 +146,9 @@ export class Destinations {
 }
 
 function askBucket(site: DestinationsParts['site'], { to, rule }: Target): Promise<SiteAnswer> {
-  return site.bucket(to, ownerHeadersOf(rule)).send({ ...ASK_VERSIONING, headers: { [ASK_LOSSES_HEADER]: 'true' } });
+  return site
+    .bucket(to, ownerHeadersOf(rule))
+    .send({ ...ASK_VERSIONING, headers: { [ASK_LOSSES_HEADER]: 'true' } });
 }
 
 /** Uses no cache. Resolves with undefined for another store. */

@@ -16,12 +16,16 @@ import type { AddressedVersion } from './version-to-copy.ts';
 
 /** Undefined if the store cannot tell, or reports nothing that could concern the version. */
 export async function lossOfCopy(version: AddressedVersion): Promise<VersionLoss | SiteRefusal | undefined> {
-  const { destination, remote, key, record, copy } = version;
+  const { destination, record, copy } = version;
   const { store, id, losses, refusal } = destination;
   if (record.deleteMarker === true) return losses === undefined ? undefined : 'none';
   // The refusal may hide a loss, and a HEAD would then confirm the copy.
   if (store === 'predastore' && id === undefined && refusal?.reason !== NO_BUCKET.reason) return refusal;
   if (losses === undefined || copy?.version === '' || !isWorthAsking(version)) return undefined;
+  return askFor(version);
+}
+
+async function askFor({ remote, key, record, copy }: AddressedVersion): Promise<VersionLoss | SiteRefusal> {
   const name = `${copy?.version ?? record.versionId}/${Buffer.from(key).toString('base64url')}`;
   const answer = await remote.send({ ...ASK_VERSIONING, headers: { [ASK_VERSION_HEADER]: name } });
   if (answer.kind === 'refused') return answer;

@@ -80,7 +80,11 @@ export class KnownDestinations {
       const known = knownIn(seen, place);
       const entry = { [nameOf(place)]: addressOf(place) + identity };
       let next = isNews(known, identity) ? this.#withRoom({ ...seen, ...entry }) : undefined;
-      if (next !== undefined && known !== undefined && !identity.startsWith(known.slice(0, 2 * HASH_LENGTH))) {
+      if (
+        next !== undefined &&
+        known !== undefined &&
+        !identity.startsWith(known.slice(0, 2 * HASH_LENGTH))
+      ) {
         await onChange('replaced');
         next = this.#withRoom({ ...next, ...this.#rulesEntry(place.bucket) }) ?? next;
       } else if (next !== undefined && lossesOf(destination) !== '') await onChange('losses');

@@ -107,7 +107,10 @@ export class LossDoubts {
     const asking = describePredastore(site, target).then(
       (destination) => void (described = destination),
       (error: unknown) =>
-        logger.debug('a site does not report its losses', { site: site.config.name, reason: messageOf(error) }),
+        logger.debug('a site does not report its losses', {
+          site: site.config.name,
+          reason: messageOf(error),
+        }),
     );
     await settledWithin(clock, ANSWER_WAIT_MS, asking);
     return described;

@@ -181,7 +181,20 @@ export class SiteReplicator {
       const route = sites.route(bucket, rule, record);
       if (route.kind !== 'allowed' || route.siteName !== site.config.name) return [];
       const to = route.bucket;
-      return [{ bucket, key, record, rule, to, pendingWork, isVerified: verify, isRefill, isRecovered, isLossCheck }];
+      return [
+        {
+          bucket,
+          key,
+          record,
+          rule,
+          to,
+          pendingWork,
+          isVerified: verify,
+          isRefill,
+          isRecovered,
+          isLossCheck,
+        },
+      ];
     });
   }
 

@@ -160,6 +160,20 @@ test('the lost versions return and no others, also after a second loss', async (
   expect(await edgeContents()).toEqual(expected);
 });
 
+test('lost versions return without a discard, and the verification undoes no deletion', async () => {
+  await caughtUp();
+  const expected = await edgeContents();
+  await loseEdgeDisk();
+  await until(
+    async () =>
+      (await centre.json('replication', 'status')) &&
+      (await edge.json('lost', 'list')).objects.every((one) => one.held_by === 'snapshot'),
+    WAIT_MS,
+  );
+  await caughtUp();
+  expect(await edgeContents()).toEqual(expected);
+});
+
 test('names the listed versions that cannot be sent', async () => {
   const { Versions } = await atCentre.listObjectVersions({ Bucket: 'photos', Prefix: 'erased' });
   const entry = { bucket: 'photos', key: 'erased', held_by: 'current', version_id: Versions[0].VersionId };

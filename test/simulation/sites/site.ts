@@ -151,6 +151,7 @@ export class Site {
         pendingOnly: () => ({}),
         isRefill: () => this.isRefill,
         isRecovered: () => false,
+        isLossCheck: () => false,
         objects,
         metadata,
         holds: this.holds,

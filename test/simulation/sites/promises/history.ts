@@ -1,5 +1,6 @@
 // One random history of two sites: their setup, the requests of clients and operators, faults, and the recovery.
 
+import { SILENCE_AGE_MAX_MS } from '../../../../src/features/replication/loss-doubts.ts';
 import { SeededChance } from '../../../support/seeded-chance.ts';
 import { Clients } from './clients.ts';
 import { BUCKET, guideRules } from './guide-rule.ts';
@@ -45,6 +46,11 @@ const OTHERS = {
   reinstall: 1,
   restore: 2,
 };
+/** A draw of its own decides on losses, so that the stored histories keep their events. */
+const LOSS_CHANCES = [0, 0.05, 0.15];
+const FAULTS = ['lost', 'lost', 'partly-lost', 'unavailable'];
+/** After so many rounds of waiting, the operator discards what has not come back. */
+const ROUNDS_BEFORE_DISCARD = 6;
 
 /** Resolves with the violations and the log. With `acceptsAtOnce`, no recovery stays provisional. */
 export async function runHistory(seed, options) {
@@ -54,7 +60,8 @@ export async function runHistory(seed, options) {
   const world = new World(seed, kind, { ...options, unimplemented });
   try {
     const reviews = options.acceptsAtOnce ? undefined : new SeededChance(`reviews ${seed}`);
-    await new History(world, chance, reviews).run(kind);
+    const losses = options.acceptsAtOnce ? undefined : new SeededChance(`losses ${seed}`);
+    await new History(world, chance, { reviews, losses }).run(kind);
   } catch (error) {
     world.model.violate('error', error.stack);
   } finally {
@@ -79,7 +86,12 @@ class History {
   #reviews;
   #provisional = new Set();
 
-  constructor(world, chance, reviews) {
+  #losses;
+  /** By site: when its last lifecycle scan ended. */
+  #scannedMs = new Map();
+
+  constructor(world, chance, { reviews, losses }) {
+    this.#losses = losses;
     this.#world = world;
     this.#reviews = reviews;
     this.#chance = chance;
@@ -95,7 +107,9 @@ class History {
     const events = weights.flatMap(([name, weight]) => Array(weight).fill(name));
     world.log(`${kind}, ${this.#hasOldRule ? 'the old rule' : "the guide's rule"}`);
     await this.#setUp();
+    const lossChance = this.#losses?.pick(LOSS_CHANCES) ?? 0;
     for (let step = 0; step < STEPS; step += 1) {
+      if (this.#losses?.chance(lossChance)) await this.#lose();
       const event = chance.pick(events);
       await (event in this ? this[event]() : this.#clients[event](chance.pick(world.predastores)));
       if (chance.chance(0.5)) await world.pass(chance.integer(1, 3_000));
@@ -220,13 +234,41 @@ class History {
     const site = this.#chance.pick(world.predastores);
     if (!this.#expiry.has(site)) return;
     const rows = world.sources.includes(site) ? await world.list(site) : undefined;
-    const check = rows && world.model.watchExpiry(site, world.otherThan(site), rows);
+    const wire = world.wires.get(world.otherThan(site));
+    const hasOldAnswer = world.clock.nowMs() - this.#scannedMs.get(site) <= SILENCE_AGE_MAX_MS;
+    const check =
+      rows && world.model.watchExpiry(site, world.otherThan(site), rows, wire.isSound && !hasOldAnswer);
+    const { lossRate } = wire.link;
+    wire.link.lossRate = 0;
     const before = world.model.versionsAt(site);
     await world.act(site, 'expiry', () => site.expire());
+    wire.link.lossRate = lossRate;
+    this.#scannedMs.set(site, world.clock.nowMs());
     world.log(`${site.name}: lifecycle ${difference(before, world.model.versionsAt(site))}`);
     if (this.#provisional.has(site) && difference(before, world.model.versionsAt(site)) !== '')
       world.model.violate('provisional', `${site.name} ran its lifecycle rule before the acceptance`);
     check?.();
+  }
+
+  async #lose() {
+    const world = this.#world;
+    const site = this.#losses.pick(world.predastores);
+    await world.observe();
+    const objects = world.model.versionsAt(site).filter(({ isMarker }) => !isMarker);
+    if (objects.length === 0) return;
+    const [version, fault] = [this.#losses.pick(objects), this.#losses.pick(FAULTS)];
+    site.lose(version.copies.get(site).seen, fault);
+    world.log(`${site.name}: ${version.name} is ${fault}`);
+  }
+
+  async #discardLost(site) {
+    const world = this.#world;
+    for (const version of world.model.versionsAt(site)) {
+      const { seen } = version.copies.get(site);
+      if (seen === undefined || !site.isUnreadable(seen)) continue;
+      world.log(`${site.name}: lost discard ${version.name}`);
+      await world.act(site, 'discard', () => site.discard(seen));
+    }
   }
 
   async discard() {
@@ -248,10 +290,7 @@ class History {
     const copy = version.copies.get(site);
     if (copy?.seen === undefined) return;
     const lost = [{ bucket: BUCKET, key: version.key, version_id: copy.seen.id }];
-    const { retried } = await this.#world.run(
-      this.#at([site], 'verify --refill --lost').replication.refill(lost),
-    );
-    copy.isRequested = retried > 0;
+    await this.#world.run(this.#at([site], 'verify --refill --lost').replication.refill(lost));
     await this.#world.observe();
   }
 
@@ -344,6 +383,7 @@ class History {
     const world = this.#world;
     world.log('all faults end');
     for (const wire of world.wires.values()) wire.repair();
+    for (const site of world.predastores) site.losses.endOutage();
     for (const site of this.#paused) await this.#operate(site, { action: 'resume' });
     this.#paused.clear();
     for (const site of world.unreviewed) this.#review(site);
@@ -355,6 +395,8 @@ class History {
     const world = this.#world;
     let retries = 0;
     for (let round = 0; round < RECOVERY_ROUNDS; round += 1) {
+      const other = world.otherThan(site);
+      if (round === ROUNDS_BEFORE_DISCARD && !other.ordersByArrival) await this.#discardLost(other);
       const status = await world.askStatus(site);
       const isIdle = status.exact === true && status.waiting_keys === 0;
       if (isIdle && status.failed_versions === 0) {

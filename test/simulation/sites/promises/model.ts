@@ -3,6 +3,7 @@
 // Each violation names the promise that it breaks:
 //   own-deletions  A marker of expiry or of a discard stays at its site, and never counts as missing.
 //   expiry         Lifecycle leaves a version alone until the other site has it, or it is listed as excluded.
+//                  A lost or discarded copy does not count, if that site can be asked.
 //   kept           Replication itself removes no version, and never replaces the last copy with an older one.
 //   caught-up      When nothing waits, the other site has every version with its bytes, locks, tags and ACL.
 //   failback       The same holds for changes that clients made to replicas.
@@ -12,8 +13,8 @@
 //   progress       Once all faults have ended, nothing waits for ever.
 
 const PROPERTIES = ['tags', 'acl', 'hold', 'retention'];
-/** The removals that a site makes by itself, and that the other site need not undo. */
-const OWN_CAUSES = new Set(['client', 'expiry', 'discard']);
+/** The removals that a site makes on purpose, and that the other site need not undo. */
+const OWN_CAUSES = new Set(['client', 'expiry']);
 
 /** An object version or a delete marker. */
 class Version {
@@ -44,8 +45,6 @@ class Copy {
   isInDoubt = false;
   /** `seen` as of the backup from which the version was restored. */
   restored;
-  /** The other site has discarded the version, and an operator has asked this one to send it back. */
-  isRequested = false;
 }
 
 export class Model {
@@ -129,7 +128,6 @@ export class Model {
     const copy = version.copies.get(site);
     const before = copy.seen;
     Object.assign(copy, { seen: entry, removedBy: undefined });
-    for (const other of version.copies.values()) if (other !== copy) other.isRequested = false;
     if (version.maker !== 'client' && version.origin !== site)
       this.violate('own-deletions', `${version.name} of ${version.maker} was sent to ${site.name}`);
     if (!version.isMarker) this.#checkProtection(site, version, cause === 'replication' ? before : entry);
@@ -196,7 +194,7 @@ export class Model {
   }
 
   /** Call before a lifecycle scan at `from`, and the returned function once both sites were observed after it. */
-  watchExpiry(from, to, rows) {
+  watchExpiry(from, to, rows, canAsk) {
     const watched = this.#selected(from, rows).map((version) => ({
       version,
       source: version.copies.get(from),
@@ -211,7 +209,7 @@ export class Model {
         const unsent = this.#compare(version, source, from, { to, rows }).find(
           ({ site, lack }) => site === from && lack,
         );
-        const isMissing = copy === undefined || copy.removedBy === 'replication';
+        const isMissing = isMissingAt(to, version, canAsk);
         const lack = isMissing ? this.#absence(version, from, to) : unsent?.lack;
         if (lack)
           this.violate('expiry', `${from.name} ${isRemoved ? 'removed' : 'hid'} ${version.name}: ${lack}`);
@@ -226,8 +224,7 @@ export class Model {
       const report = (lack, promise = 'caught-up') =>
         lack && this.violate(promise, `${from.name} is caught up with ${version.name}: ${lack}`);
       if (copy?.seen !== undefined) await this.#checkCopy(version, from, { to, rows }, report);
-      else if (!OWN_CAUSES.has(copy?.removedBy) || version.copies.get(from).isRequested)
-        report(this.#absence(version, from, to));
+      else if (!OWN_CAUSES.has(copy?.removedBy)) report(this.#absence(version, from, to));
     }
   }
 
@@ -235,7 +232,7 @@ export class Model {
     const copy = version.copies.get(to);
     copy.isInDoubt = false;
     if (!version.isMarker && (await to.read(copy.seen)) !== version.text)
-      report(`${to.name} has other bytes`);
+      report(`${to.name} cannot read it, or has other bytes`);
     const changes = this.#compare(version, version.copies.get(from), from, { to, rows });
     for (const { name, index, site, lack } of changes) {
       report(lack, site === version.origin ? 'caught-up' : 'failback');
@@ -299,6 +296,14 @@ function hasNoChange(change, from, isLaterThanKnown) {
   if (change === undefined) return true;
   // `from` has lost its own change together with the version, which is private now only until its ACL follows.
   return change.value === 'private' && change.site === from && isLaterThanKnown;
+}
+
+/** A replica whose origin has discarded it may have been listed as excluded during the scan. */
+function isMissingAt(site, { copies, origin }, canAsk) {
+  if (!copies.has(site) || copies.get(site).removedBy === 'replication') return true;
+  if (!canAsk) return false;
+  const { seen, removedBy } = copies.get(site);
+  return seen === undefined ? removedBy === 'discard' && origin !== site : site.isUnreadable?.(seen) === true;
 }
 
 function isStrongerLock(name, shown, wanted) {

@@ -16,6 +16,7 @@ import { unlimitedScheduler } from '../../../support/scheduler.ts';
 import { ServiceBench } from '../../../support/service-bench.ts';
 import { operationOf } from '../site.ts';
 import { BUCKET as Bucket } from './guide-rule.ts';
+import { LostBytes } from './lost-bytes.ts';
 import { RecoveryNotes } from './recovery-notes.ts';
 import { startReplicationNode } from './replication-node.ts';
 import { errorReply } from './wire.ts';
@@ -31,6 +32,7 @@ export class PredastoreSite {
   /** The replication feature. Undefined while it is stopped, and at a site that is only a destination. */
   replication;
   recovery;
+  losses;
   #clock;
   #random;
   #bench;
@@ -53,12 +55,14 @@ export class PredastoreSite {
     this.#bench.context.random = random;
     const { objects, multipart, metadata } = this.#bench;
     reportCommits(metadata);
+    this.losses = new LostBytes(this.#bench);
     this.#buckets = createBucketStore({ metadata, clock, random });
     this.#service = new ServiceBench({
       objects,
       multipart,
       buckets: this.#buckets,
       sessions: this.recovery,
+      losses: this.losses.reports,
       nowMs: () => clock.nowMs(),
     });
     this.reinstall();
@@ -101,13 +105,14 @@ export class PredastoreSite {
   }
 
   backUp() {
-    return TABLES.map((table) => [...this.#bench.metadata[table]]);
+    return { tables: TABLES.map((table) => [...this.#bench.metadata[table]]), notes: [...this.losses.notes] };
   }
 
   /** Replication must be stopped. */
   reinstall() {
     this.erase();
     this.recovery.clear();
+    this.losses.notes.clear();
     this.#values = memoryValues();
     this.#position = { sequence: 0 };
   }
@@ -116,7 +121,8 @@ export class PredastoreSite {
   restore(backup) {
     const { metadata } = this.#bench;
     this.reinstall();
-    for (const [index, entries] of backup.entries())
+    this.losses.notes = new Map(backup.notes);
+    for (const [index, entries] of backup.tables.entries())
       for (const [name, entry] of entries) metadata[TABLES[index]].set(name, entry);
     return this.recovery.mark(metadata.revision);
   }
@@ -146,8 +152,18 @@ export class PredastoreSite {
     return new BucketWalk(parts, this.#bucket).run(undefined, async () => true);
   }
 
+  lose({ key, id }, fault) {
+    this.losses.strike(this.#stored(key, id).entry.record, fault);
+  }
+
+  isUnreadable({ key, id }) {
+    const { record } = this.#stored(key, id).entry ?? {};
+    return record !== undefined && this.losses.faultOf(record) !== undefined;
+  }
+
   /** As `predastore lost discard` for one version. */
-  discard({ key, id }) {
+  async discard({ key, id }) {
+    await this.losses.noteDiscard(this.#bucket.id, this.#stored(key, id).entry.record);
     const blobs = { catchUp: async () => {}, lastRetained: () => undefined };
     const metadata = Object.assign(Object.create(this.#bench.metadata), { blobs });
     const holder = { bucketId: this.#bucket.id, key, snapshots: [], ...this.#stored(key, id).entry };
@@ -159,7 +175,7 @@ export class PredastoreSite {
     const { held, archive } = this.#bench.metadata;
     const name = `${this.#bucket.id}\0${key}`;
     const current = held.get(name);
-    return versionName(current.record) === id
+    return current !== undefined && versionName(current.record) === id
       ? { kind: 'object', entry: current }
       : { kind: 'version', entry: archive.get(`${name}\0${id}`) };
   }
@@ -202,6 +218,7 @@ export class PredastoreSite {
   }
 
   async read({ key: Key, id: VersionId }) {
+    if (this.isUnreadable({ key: Key, id: VersionId })) return undefined;
     const { body } = await this.#service.ask('GetObject', { Bucket, Key, VersionId });
     return (await collect(body.bytes, 1_000)).toString();
   }

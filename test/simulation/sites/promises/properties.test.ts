@@ -103,6 +103,8 @@ test('an excluded version gets its later changes, and is listed until the proper
 
 test('an excluded version does not expire while its destination is verified, and is sent again', async () => {
   await start('other-versioned', ['acl']);
+  // Such a store gets a second copy if a reply is lost.
+  world.wires.get(store).link.lossRate = 0;
   await put({ ACL: 'public-read' });
   await world.run(edge.replication.status({ action: 'pause' }));
   store.erase();

@@ -153,6 +153,8 @@ test('a refill finds an object from before versioning at its origin', async () =
   });
   await settle(edge);
   expect(await seenAt(centre)).toEqual(['k private']);
+  // After a lost request, the refill would outlast the wait.
+  world.wires.get(edge).link.lossRate = 0;
   await status(centre, { action: 'verify', refill: { site: 'edge' } });
   expect([await settle(centre), await seenAt(edge)]).toEqual([true, ['k private']]);
   await world.stop();

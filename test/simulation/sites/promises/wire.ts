@@ -49,6 +49,10 @@ export class Wire {
     wires.set(this.endpoint, this);
   }
 
+  get isSound() {
+    return this.link.isUp && this.proxy === undefined && this.refusal === undefined;
+  }
+
   repair() {
     this.link.isUp = true;
     this.proxy = undefined;
