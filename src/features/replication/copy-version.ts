@@ -380,9 +380,10 @@ async function withoutRefusedRetention<Result>(
   return send({ ...version, record });
 }
 
-/** The origin of a null version keeps that name for it when it takes the bytes again. */
+/** The origin of a null version names no id when it takes the bytes again. */
 function isNullOriginal({ headers }: SiteDone, { record, destination }: AddressedVersion): boolean {
-  return headers['x-amz-version-id'] === NULL_VERSION && cameFrom(record, destination) === 'yes';
+  const { 'x-amz-version-id': given = NULL_VERSION } = headers;
+  return given === NULL_VERSION && cameFrom(record, destination) === 'yes';
 }
 
 /** The id and ETag of the copy, if they differ from ours. A store without versions gives no id. */

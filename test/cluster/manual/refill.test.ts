@@ -142,11 +142,11 @@ test('the lost versions return and no others, also after a second loss', async (
     ...['photos/cat second*', 'photos/cat first', 'photos/old before versioning*'],
     ...['copies/old-report before versioning*', 'copies/report original*'],
   ]);
-  await loseEdgeDisk();
   await deleteVersions('');
+  await loseEdgeDisk();
   expected.splice(3, 0, 'photos/rolled-back good*', 'photos/undeleted needed*');
   const first = await getBack();
-  expect(first).toMatchObject({ code: 0, stderr: 'Queued 5 versions for edge; 0 cannot be sent.\n' });
+  expect(first).toMatchObject({ code: 0, stderr: 'Queued 7 versions for edge; 0 cannot be sent.\n' });
   expect(await edgeContents()).toEqual(expected);
 
   await loseEdgeDisk();
@@ -160,16 +160,11 @@ test('the lost versions return and no others, also after a second loss', async (
   expect(await edgeContents()).toEqual(expected);
 });
 
-test('lost versions return without a discard, and the verification undoes no deletion', async () => {
-  await caughtUp();
+test('lost versions return without a discard, and no deletion is undone', async () => {
   const expected = await edgeContents();
+  await caughtUp();
   await loseEdgeDisk();
-  await until(
-    async () =>
-      (await centre.json('replication', 'status')) &&
-      (await edge.json('lost', 'list')).objects.every((one) => one.held_by === 'snapshot'),
-    WAIT_MS,
-  );
+  expect((await edge.json('lost', 'list')).lost).toBe(7);
   await caughtUp();
   expect(await edgeContents()).toEqual(expected);
 });

@@ -160,6 +160,20 @@ test('a refill finds an object from before versioning at its origin', async () =
   await world.stop();
 });
 
+test('an object from before versioning gets its lost bytes back from its replica', async () => {
+  const { world, edge, centre, settle } = await twoSites('two-way', async (ask) => {
+    await ask('CreateBucket', {});
+    await ask('PutObject', { Key: 'k' }, 'hello');
+    await ask('PutBucketVersioning', { VersioningConfiguration: { Status: 'Enabled' } });
+  });
+  world.wires.get(edge).link.lossRate = 0;
+  await settle(edge);
+  const original = { key: 'k', id: 'null' };
+  edge.lose(original, 'lost');
+  expect([await settle(centre), await world.run(edge.read(original))]).toEqual([true, 'hello']);
+  await world.stop();
+});
+
 test('an unreadable version does not keep the verification of other buckets unfinished', async () => {
   const bench = new ReplicationBench();
   for (const name of ['bad', 'good']) bench.addBucket(name);
