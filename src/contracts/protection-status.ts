@@ -13,7 +13,7 @@ export const protectionStatus = {
   access_log_problem: accessLogProblem,
   failing_bucket_logs: object(
     {
-      count: counter('Their number.'),
+      count: counter('The number of such buckets.'),
       bucket: text(255, 'The first of these buckets.'),
       target: text(255, 'The target of its log.'),
       reason: text(STOP_REASON_MAX, 'Why the log is not delivered.'),
@@ -22,7 +22,7 @@ export const protectionStatus = {
   ).optional(),
   failing_schedules: object(
     {
-      count: counter('Their number.'),
+      count: counter('The number of such schedules.'),
       owner: text(64, 'The owner of the first of them: an account or `operator`.'),
       name: text(64, 'The name of that schedule.'),
       reason: text(STOP_REASON_MAX, 'Why it fails.'),

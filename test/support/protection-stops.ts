@@ -9,6 +9,7 @@ export const STOPS_ON_ONE_NODE = [
   'replication-paused',
   'webhook-unusable',
   'events-lost',
+  'certificate-unusable',
   'scrub-overdue',
 ];
 

@@ -95,7 +95,10 @@ export const TASK_STOPS = {
     'clock-wrong': 'The clocks differ.',
     'deletions-held': 'The time is in doubt.',
   },
-  'renewing the certificate': { 'certificate-expiring': 'No new certificate is issued or loaded.' },
+  'renewing the certificate': {
+    'certificate-expiring': 'No new certificate is issued or loaded.',
+    'certificate-unusable': 'The new files do not belong together.',
+  },
   'checking the machine': FAILED_STEPS,
   'monitoring the health of the cluster': FAILED_STEPS,
   'reporting held deletions': FAILED_STEPS,

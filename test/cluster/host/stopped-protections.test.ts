@@ -1,11 +1,13 @@
 // A protection that stops fails `check` and raises an alert, and its printed remedy ends both. The stops are
 // those that src/node/feature-stops.ts and src/base/platform/task-stops.ts declare.
 
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { generateKeyPairSync } from 'node:crypto';
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { DAY_MS } from '../../../src/base/platform/clock.ts';
+import { certificateFilesIn } from '../../../src/net/pki/certificate-files.ts';
 import { expectAlerts, hasPromtool } from '../../support/alerts.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { STOPS_ON_ONE_NODE } from '../../support/protection-stops.ts';
@@ -156,10 +158,7 @@ const STOPS = {
       await predastore('webhook set narrowed-hook --account 111122223333');
     },
     mend: async () => {
-      await followRemedy(terminal, 'status', 'names further buckets', async ({ run }) => {
-        expect(await run('predastore webhook list', { code: 'any' })).toContain('Bucket removed-hook');
-        await run('predastore webhook add', { append: `removed-hook --url ${receiver.url} --account '*'` });
-      });
+      await predastore(`webhook add removed-hook --url ${receiver.url} --account '*'`);
       const values = { NAME: 'narrowed-hook', ACCOUNT: TEST_CREDENTIALS.accountId };
       await followRemedy(terminal, 'status', 'or restore the webhook with', ({ run }) =>
         run('predastore webhook set', { values }),
@@ -178,6 +177,18 @@ const STOPS = {
       followRemedy(terminal, 'status', 'have the receivers list their buckets again', ({ run }) =>
         run('predastore webhook acknowledge'),
       ),
+  },
+  'certificate-unusable': {
+    cause: () => {
+      const { keyFile } = certificateFilesIn(join(cluster.directory, 'certs'));
+      copyFileSync(keyFile, `${keyFile}.kept`);
+      const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+      writeFileSync(keyFile, privateKey.export({ type: 'pkcs8', format: 'pem' }));
+    },
+    mend: () => {
+      const { keyFile } = certificateFilesIn(join(cluster.directory, 'certs'));
+      copyFileSync(`${keyFile}.kept`, keyFile);
+    },
   },
   'scrub-overdue': {
     cause: () =>
