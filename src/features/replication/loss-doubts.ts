@@ -18,7 +18,7 @@ import type { RemoteSite } from './remote-site.ts';
 import type { ReplicationSites } from './sites/replication-sites.ts';
 
 /** Each deletion asks. */
-export const ANSWER_AGE_MAX_MS = 5_000;
+const ANSWER_AGE_MAX_MS = 5_000;
 /** For a site that does not answer, and for another kind of store. */
 export const SILENCE_AGE_MAX_MS = 60_000;
 const ANSWER_WAIT_MS = 10_000;
