@@ -31,7 +31,14 @@ describe.each([
     ['although the capacity is unknown', undefined, /Warning: the capacity was not checked \(timed out\)/],
   ])('%s', async (_case, health, warning) => {
     const replies = {
-      AdminErasure: { data_shards: 1, parity_shards: 1, reencoded_blobs: 0, reencoded_bytes: 0, failures: 0 },
+      AdminErasure: {
+        node_id: '1',
+        data_shards: 1,
+        parity_shards: 1,
+        reencoded_blobs: 0,
+        reencoded_bytes: 0,
+        failures: 0,
+      },
       AdminDisks: { disks: [], warnings: [], capacity_bytes: GIB, used_bytes: 0, free_bytes: GIB },
       AdminHealth: health,
     };
