@@ -42,12 +42,12 @@ const finding = declareFindings({
   },
   'webhook-behind': {
     severity: 'warning',
-    meaning: 'A webhook has an event that is six hours old.',
+    meaning: 'A webhook has an event that is six hours old, or fails and drops events.',
     remedy: 'Repair the receiver, or remove the webhook.',
   },
   'webhook-failing': {
     severity: 'advice',
-    meaning: 'The last delivery to a webhook has failed.',
+    meaning: 'The last delivery to a webhook has failed, or it has dropped events in the last six hours.',
     remedy: 'Check the receiver.',
   },
 });
@@ -61,12 +61,15 @@ export function eventFindingsOf(
   if (typeof report === 'string')
     return [general('not-reported', [], `The state of the webhooks is unknown: ${report}`)];
   const { unchecked_changes: changes = 0, unchecked_seconds: seconds = 0 } = report;
+  const isAcknowledged = report.lost_events?.length === 0;
   const lag = `${counted(Math.floor(seconds / 60), 'minute')} and ${counted(changes, 'change')}`;
   return detected(
     seconds >= UNCHECKED_SECONDS_MAX &&
       finding('events-behind', [], `The publisher of bucket events is ${lag} behind.`),
     unusableFindingOf(report),
-    ...report.webhooks.map((webhook) => webhookFindingOf(webhook, nowMs)),
+    ...report.webhooks.map((webhook) =>
+      webhookFindingOf(webhook, !isAcknowledged && hasDropped(webhook, nowMs), nowMs),
+    ),
     lossFindingOf(report, nowMs),
   );
 }
@@ -82,14 +85,22 @@ function unusableFindingOf({ unusable_targets: [first, ...others] = [] }: EventR
   return first !== undefined && finding('webhook-unusable', [], unusableTargetText(first) + more);
 }
 
-function webhookFindingOf(webhook: Webhook, nowMs: number): Detection | false {
+/** Whether it has recently dropped events that no operator asked it to. */
+function hasDropped({ last_drop: at = '', last_drop_reason: reason }: Webhook, nowMs: number): boolean {
+  return reason !== 'discarded' && nowMs - Date.parse(at) <= BACKLOG_AGE_MAX_MS;
+}
+
+/** Drops also raise `events-lost`, but alerts from release 0.8.0 know only these codes. */
+function webhookFindingOf(webhook: Webhook, drops: boolean, nowMs: number): Detection | false {
   const { name, backlog, dropped, failure, held, oldest_event: oldest = '' } = webhook;
   const counts = `with ${counted(backlog, 'event')} waiting and ${dropped} dropped`;
   if (held === true)
     return finding('webhook-held', [], `Webhook ${name} is held since the recovery, ${counts}.`);
   const text = `Webhook ${name} ${failure === undefined ? 'has fallen behind' : `fails (${failure})`}, ${counts}.`;
-  if (nowMs - Date.parse(oldest) > BACKLOG_AGE_MAX_MS) return finding('webhook-behind', [], text);
-  return failure !== undefined && finding('webhook-failing', [], text);
+  const fails = failure !== undefined;
+  if ((drops && fails) || nowMs - Date.parse(oldest) > BACKLOG_AGE_MAX_MS)
+    return finding('webhook-behind', [], text);
+  return (drops || fails) && finding('webhook-failing', [], text);
 }
 
 /** Below cluster version 6 no losses are stored, so the last drop of each webhook stands in for them. */
@@ -99,10 +110,7 @@ function lossFindingOf({ lost_events: losses, webhooks }: EventReport, nowMs: nu
       losses.length > 0 &&
       finding('events-lost', [], `The store has lost ${losses.map(lossText).join('; ')}.`)
     );
-  const dropping = webhooks.find(
-    ({ last_drop: at = '', last_drop_reason: reason }) =>
-      reason !== 'discarded' && nowMs - Date.parse(at) <= BACKLOG_AGE_MAX_MS,
-  );
+  const dropping = webhooks.find((webhook) => hasDropped(webhook, nowMs));
   const remedy = 'Remove the cause. Until the upgrade is finalized, the finding ends six hours after a drop.';
   return (
     dropping !== undefined && {

@@ -56,9 +56,9 @@ const webhook = (days) => ({
   webhooks: [{ name: 'w', failure: '500', backlog: 1, dropped: 0, oldest_event: inDays(days) }],
 });
 const events = (report) => ({ all: { has_event_targets: true }, webhooks: [], events: report });
-const dropping = (reason) => ({
+const dropping = (reason, failure) => ({
   all: { webhooks: 1 },
-  webhooks: [{ name: 'w', backlog: 0, dropped: 9, last_drop: inDays(0), last_drop_reason: reason }],
+  webhooks: [{ name: 'w', failure, backlog: 0, dropped: 9, last_drop: inDays(0), last_drop_reason: reason }],
 });
 
 const ofMachine = (code) => [code, first({ machine_findings: [found(code, 'What.', 'How.')] })];
@@ -143,6 +143,7 @@ const CASES = Object.entries({
     ['expiry-awaits-replication', { work: { lifecycle: { unreplicated: 2 } } }],
     ['webhook-held', { all: { webhooks: 1 }, webhooks: [{ name: 'w', held: true, backlog: 0, dropped: 0 }] }],
     ['webhook-behind', webhook(-1)],
+    ['webhook-behind', dropping('overflow', '500')],
     ['webhook-unusable', events({ unusable_targets: [{ bucket: 'b', webhook: 'w', cause: 'no-webhook' }] })],
     ['events-behind', events({ unchecked_changes: 1, unchecked_seconds: 300 })],
     ['events-lost', events({ lost_events: [{ cause: 'truncated', count: 9, last: inDays(-30) }] })],
@@ -278,6 +279,15 @@ test.each(CASES)('%s has the severity %s in every place', async (code, severity,
   expect(checks).toContainEqual(expect.objectContaining({ code, severity, result, detail: finding.message }));
   const page = readFileSync('docs/reference/troubleshooting.md', 'utf8');
   expect(page.split(`### Severity \`${severity}\``)[1].split('\n#')[0]).toContain(`\`${code}\``);
+});
+
+test.each([
+  ['webhook-behind', '500'],
+  ['webhook-failing', undefined],
+])('a drop raises %s as in release 0.8.0, beside events-lost', async (code, failure) => {
+  const events = { lost_events: [{ cause: 'overflow', count: 9, last: inDays(0) }] };
+  const { health } = await askNode(scriptedCluster({ ...dropping('overflow', failure), events }));
+  expect(health.findings.map((one) => one.code).sort()).toEqual(['events-lost', code]);
 });
 
 test.each([
