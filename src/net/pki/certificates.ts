@@ -39,6 +39,7 @@ const RENEW_BEFORE_MS = 30 * DAY_MS;
 /** Clocks of other machines may be behind ours. */
 const BACKDATE_MS = DAY_MS;
 const SERIAL_BYTES = 16;
+const AUTHORITY_KEY = 'ca.key';
 const ALWAYS_NAMED = ['localhost', '127.0.0.1', '::1'];
 
 export interface CertificateRequest extends Pick<Runtime, 'clock' | 'random'> {
@@ -82,14 +83,16 @@ export async function ensureCertificates(
   const names = [...new Set([...ALWAYS_NAMED, ...request.hosts])];
   const issuer = await issuerFor(request, files.caFile);
   const current = await serverIsCurrent(request, { issuer, names, files });
-  if (!current) await issueServer(request, { issuer, names, files });
-  return { ...files, renewed: !current };
+  if (current) return { ...files, renewed: false };
+  if (issuer.bridge !== undefined) await requireAuthorityPair(files.caFile, join(directory, AUTHORITY_KEY));
+  await issueServer(request, { issuer, names, files });
+  return { ...files, renewed: true };
 }
 
 async function issuerFor(request: CertificateRequest, caFile: string): Promise<Issuer> {
   const { authority, directory, clock } = request;
   const clusterPem = pemOf(authority.certificate);
-  const [keyFile, expiredFile] = [join(directory, 'ca.key'), join(directory, 'ca.expired.pem')];
+  const [keyFile, expiredFile] = [join(directory, AUTHORITY_KEY), join(directory, 'ca.expired.pem')];
   const lasts = (ca: x509.X509Certificate): boolean =>
     ca.notAfter.getTime() - clock.nowMs() > RENEW_BEFORE_MS;
   const expiredPem = (await ifExists(stat(keyFile))) && (await ifExists(readFile(expiredFile, 'utf8')));
@@ -119,15 +122,21 @@ function openCertificate(pem: string, file: string): x509.X509Certificate {
 }
 
 async function openAuthorityKey(keyFile: string, caFile: string): Promise<webcrypto.CryptoKey> {
-  if ((await ifExists(stat(keyFile))) === undefined)
-    throw unusable(caFile, `the authority has no key (${keyFile})`);
+  const pem = await ifExists(readFile(keyFile, 'utf8'));
+  if (pem === undefined) throw unusable(caFile, `the authority has no key (${keyFile})`);
   try {
-    const { key } = await readCertificatePair({ certFile: caFile, keyFile });
-    const der = x509.PemConverter.decodeFirst(key.toString());
+    const der = x509.PemConverter.decodeFirst(pem);
     return await webcrypto.subtle.importKey('pkcs8', der, S3_ALGORITHM, false, ['sign']);
   } catch (error) {
     throw unusable(keyFile, messageOf(error), error);
   }
+}
+
+/** No client could verify what another key signs. Until the CA has to sign, such a key does no harm. */
+async function requireAuthorityPair(certFile: string, keyFile: string): Promise<void> {
+  await readCertificatePair({ certFile, keyFile }).catch((error: unknown) => {
+    throw unusable(keyFile, messageOf(error), error);
+  });
 }
 
 function unusable(file: string, problem: string, cause?: unknown): PredastoreError {

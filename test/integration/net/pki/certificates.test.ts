@@ -124,11 +124,12 @@ test('a local CA whose key is missing is not silently replaced', async () => {
   await expect(ensure([])).rejects.toThrow(/the authority has no key/);
 });
 
-test('a local CA with another key does not replace the working certificate', async () => {
+test('a local CA with another key neither prevents a start nor replaces the working certificate', async () => {
   cpSync(OLD_FOLDER, directory, { recursive: true });
   const { certFile, keyFile } = await ensure([]);
   const before = readFileSync(certFile, 'utf8');
   cpSync(keyFile, join(directory, 'ca.key'));
+  expect(await ensure([])).toMatchObject({ renewed: false });
   await expect(ensure(['127.23.12.21'])).rejects.toThrow(/does not belong to the certificate/);
   expect(readFileSync(certFile, 'utf8')).toBe(before);
 });
