@@ -49,6 +49,8 @@ export interface TaskOptions {
   readonly onFailure?: (reason: string, isStopping: boolean) => void;
   /** The pause after a failed step. Absent: the interval. */
   readonly retryMs?: number;
+  /** A failed step leaves the next one no less to do, so it counts as failed however long it has lasted. */
+  readonly startsOver?: boolean;
   /** Describes how far the work is, for operators. */
   readonly progress?: () => string | undefined;
 }
@@ -261,6 +263,7 @@ export class Task {
   }
 
   #isWorking(): boolean {
+    if (this.#options.startsOver === true) return false;
     const beganMs = this.#stepBeganMs;
     return beganMs !== undefined && this.#options.clock.monotonicMs() - beganMs >= WORKING_STEP_MS;
   }

@@ -8,7 +8,7 @@ import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import { systemFiles } from '../../base/platform/files.ts';
-import { supervise, Task } from '../../base/platform/task.ts';
+import { Task } from '../../base/platform/task.ts';
 import { spaceAccountsOf } from '../../base/platform/space-account.ts';
 import { DiskCipher } from '../../storage/disks/disk-cipher.ts';
 import { deviceOf } from '../../storage/disks/disk-probe.ts';
@@ -76,10 +76,10 @@ export async function startDiskMetadata(plan: DiskMetadataPlan, runtime: Runtime
     home: { path: directory.metadata, device: deviceOf(await systemFiles.identityOf(directory.metadata)) },
   });
   const updates = new Set<Promise<void>>();
-  const step = async (): Promise<void> => {
+  const step = async (running: Task): Promise<void> => {
     const update = histories.update().finally(() => updates.delete(update));
     updates.add(update);
-    supervise(update, logger, 'describing the disks');
+    running.supervise(update, logger);
     await settledWithin(clock, tickMs / 4, update);
     mirrors.tick();
   };

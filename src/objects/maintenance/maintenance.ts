@@ -90,6 +90,7 @@ export class Maintenance {
     this.#tasks = this.#createTasks(context, plan);
     this.#counting = taskOf(context, {
       name: 'the count of lost objects',
+      startsOver: true,
       step: async () => (this.#isCountDue ? this.losses?.update(stopping) : undefined),
     });
     const enabled = TASKS.filter((task) => plan[task].enabled);
@@ -187,6 +188,7 @@ export class Maintenance {
     return {
       repair: taskOf(context, {
         name: 'the sweep for lost shards',
+        startsOver: true,
         firstAfterMs: SWEEP_AFTER_MS,
         intervalMs: plan.repair.intervalMs,
         step: () => this.#sweepAndCountLosses(),
@@ -201,6 +203,7 @@ export class Maintenance {
       }),
       orphans: taskOf(context, {
         name: 'the search for orphans',
+        startsOver: true,
         firstAfterMs: Math.min(plan.orphans.graceMs, plan.orphans.intervalMs),
         intervalMs: plan.orphans.intervalMs,
         step: () => this.#orphans.pass(),

@@ -56,6 +56,8 @@ export class KeyErasure {
   readonly #parts: KeyErasureParts;
   readonly #stopping = new AbortController();
   #task: Task | undefined;
+  /** The error that kept the last attempt from erasing a place. */
+  #failure: string | undefined;
   readonly #files: FileErasure;
   readonly #stream: StreamErasure;
   readonly #gauge: GaugeMetric;
@@ -81,7 +83,11 @@ export class KeyErasure {
       clock: this.#parts.clock,
       signal: this.#stopping.signal,
       everyMs: TICK_MS,
-      step: () => this.#pass({ onlyIfDue: true }),
+      step: async (task) => {
+        await this.#pass({ onlyIfDue: true });
+        // Most steps only wait for the next attempt, and must not count as a success.
+        if (this.#failure !== undefined) task.noteFailure(this.#failure);
+      },
     }).start(this.#parts.logger);
   }
 
@@ -132,7 +138,9 @@ export class KeyErasure {
     const { fingerprint, records } = deleted;
     const isKnown =
       this.#last?.fingerprint === fingerprint && this.#last.viewGeneration === steps.viewGeneration;
-    if (records.length === 0 || (onlyIfDue && isKnown && clock.monotonicMs() < this.#dueMs)) return;
+    if (onlyIfDue && isKnown && clock.monotonicMs() < this.#dueMs) return;
+    this.#failure = undefined;
+    if (records.length === 0) return;
     if (!isKnown) {
       this.#retryMs = TICK_MS;
       this.#gauge.set(1);
@@ -159,7 +167,8 @@ export class KeyErasure {
       return await erase();
     } catch (error) {
       this.#stopping.signal.throwIfAborted();
-      return [{ text: `${place} could not be erased yet: ${messageOf(error)}.` }];
+      this.#failure = `${place} could not be erased yet: ${messageOf(error)}.`;
+      return [{ text: this.#failure }];
     }
   }
 

@@ -164,3 +164,10 @@ test('a task whose steps work for a long time before they fail is not failing', 
   await clock.advance(5 * 3_600_000 + 1000);
   expect(task.status).toMatchObject({ failures: 5, failingMs: undefined });
 });
+
+test('a long pass that starts over after each failure is failing, also during its next attempt', async () => {
+  const step = (_count, task, clock) => clock.sleep(3_600_000).then(() => task.noteFailure('no'));
+  const { clock, task } = started({ name: 'the search for orphans', startsOver: true, step });
+  await clock.advance(3.5 * 3_600_000);
+  expect(task.status.failingMs).toBeGreaterThanOrEqual(2 * 3_600_000);
+});

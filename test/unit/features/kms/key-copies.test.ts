@@ -10,6 +10,7 @@ import { silentLogger as logger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { KeyCopies } from '../../../../src/features/kms/copies/key-copies.ts';
+import { tasksOf } from '../../../../src/base/platform/task.ts';
 import { KeyErasure } from '../../../../src/features/kms/erasure/key-erasure.ts';
 import { newKeyRecord, ObjectCipher, unlockObject } from '../../../../src/objects/customer-key.ts';
 import { secretProbe } from '../../../../src/objects/maintenance/lost/missing-secrets.ts';
@@ -25,6 +26,7 @@ import { NodeKeyFiles } from '../../../../src/features/kms/copies/node-key-files
 import { DiskCipher } from '../../../../src/storage/disks/disk-cipher.ts';
 import { DiskKeyFiles } from '../../../../src/storage/disks/disk-key-files.ts';
 import { kmsNodes } from '../../../support/kms-nodes.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { until } from '../../../support/until.ts';
 
 const account = '111122223333';
@@ -233,6 +235,27 @@ test('the erasure waits for the deletion gate, and says so', async () => {
   hold = undefined;
   await erasure.refresh();
   expect(await secretsOn(1, object.id)).toEqual([]);
+});
+
+test('an erasure that keeps failing is a failing task, also while it waits for its next attempt', async () => {
+  const [record] = markDeleted(await encrypt());
+  let attempts = 0;
+  const compactView = async () => {
+    attempts += 1;
+    throw new Error('no space');
+  };
+  const steps = { keys: () => [{ record, revision: 1 }], compactView };
+  const clock = new TestClock();
+  const parts = { steps, logger, clock, metrics: noMetrics, hasOtherNatsServers: () => false };
+  const erasure = new KeyErasure({ ...metadata, ...nodes[1], ...parts });
+  erasure.start();
+  for (let runs = 1; runs <= 8; runs += 1) {
+    await clock.advance(5_000);
+    await until(() => tasksOf(clock)[0].runs === runs);
+  }
+  expect(attempts).toBeLessThan(8);
+  expect(tasksOf(clock)[0].failingMs).toBe(35_000);
+  await erasure.stop();
 });
 
 test('an object without its secret is lost once every node has answered', async () => {
