@@ -56,10 +56,13 @@ export function publishingLines(report: EventReport): readonly string[] {
       : [`The backlogs may lack the events of the last ${counted(unchecked, 'change')}.`]),
     ...targets.map(unusableTargetText),
     ...(losses === undefined && report.webhooks.length > 0 ? [uncounted] : []),
-    ...(losses === undefined || losses.length === 0
-      ? []
-      : ['Events were lost since the last "predastore webhook acknowledge":', ...lossLines(losses)]),
+    ...unacknowledgedLines(losses),
   ];
+}
+
+export function unacknowledgedLines(losses: EventReport['lost_events'] = []): readonly string[] {
+  const title = 'The cluster has lost events since the last "predastore webhook acknowledge":';
+  return losses.length === 0 ? [] : [title, ...lossLines(losses)];
 }
 
 export function lossLines(losses: NonNullable<EventReport['lost_events']>): readonly string[] {

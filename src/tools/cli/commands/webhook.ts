@@ -11,7 +11,13 @@ import { accountLabels } from './account-names.ts';
 import { changeSetting, fileValue, listValue, NONE, type Comparison, type Values } from './change-setting.ts';
 import { printOutcome, type NodeCalls, type Outcome } from './node-calls.ts';
 import { secretIn } from './secret-input.ts';
-import { lossLines, publishingLines, reportLines, settingLines } from './webhook-text.ts';
+import {
+  lossLines,
+  publishingLines,
+  reportLines,
+  settingLines,
+  unacknowledgedLines,
+} from './webhook-text.ts';
 
 type Flags = Input<typeof WEBHOOK>['flags'];
 type Webhook = Omit<ReplyOf<'AdminSetWebhook'>, 'secret'>;
@@ -60,9 +66,13 @@ const ACTIONS: Readonly<Record<Input<typeof WEBHOOK>['subcommand'], Action>> = {
     return changed(reply);
   },
   show: async (calls, name) => {
-    const json = await findWebhook(calls, name);
+    const { webhooks, lost_events: losses } = await calls.askAny('AdminListWebhooks', {});
+    const json = webhooks.find((one) => one.name === name);
     if (json === undefined) throw notFound(`there is no webhook ${name}. See predastore webhook list.`);
-    return { json, lines: reportLines(json, await accountLabels(calls)) };
+    return {
+      json,
+      lines: [...reportLines(json, await accountLabels(calls)), ...unacknowledgedLines(losses)],
+    };
   },
   test: async (calls, name) => {
     const json = await calls.askAny('AdminTestWebhook', { name });

@@ -2,11 +2,12 @@
 
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { App } from '../app.ts';
-import { ask, attempt, note, openForm } from '../dialog.ts';
+import { ask, attempt, openForm } from '../dialog.ts';
 import { button, h, type Child } from '../dom.ts';
 import { dayText, indentedJson, scopeText } from '../format.ts';
 import { listKeys } from '../s3.ts';
 import type { Session } from '../session.ts';
+import { noteAccessChange } from './access-notes.ts';
 import { stackedTable } from '../table.ts';
 import { OPERATOR_ACCOUNT } from './account-field.ts';
 import { listPage } from '../list-page.ts';
@@ -77,7 +78,7 @@ function revoke(
     const text = `Every node refuses ${what}, and the keys that it created, from now on. This cannot be undone.`;
     if (!(await ask({ title: 'Revoke the key?', text, action: 'Revoke', isHarmful: true }))) return;
     await session.admin('AdminRevokeKey', { access_key_id: id });
-    note('The key was revoked.');
+    noteAccessChange(session, 'The key was revoked.');
     reload();
   });
 }
@@ -94,7 +95,7 @@ async function openKey(session: Session, key: Key, reload: () => void): Promise<
   openForm(`Change ${name === '' ? id : name}`, 'Save changes', fields, async () => {
     await session.admin('AdminLimitKey', { access_key_id: id, ...limits.rights, expires: limits.expires });
     return () => {
-      note('The key was updated on every node.');
+      noteAccessChange(session, 'The key was updated on every node.');
       reload();
     };
   });

@@ -1,10 +1,11 @@
 // The Providers tab, where operators list, test and remove OpenID Connect providers.
 
 import type { App } from '../app.ts';
-import { ask, attempt, later, note, openDialog } from '../dialog.ts';
+import { ask, attempt, later, openDialog } from '../dialog.ts';
 import { button, h, type Child } from '../dom.ts';
 import { countText, nameText } from '../format.ts';
 import type { Session } from '../session.ts';
+import { noteAccessChange } from './access-notes.ts';
 import { stackedTable } from '../table.ts';
 import { listPage } from '../list-page.ts';
 import { openNewProvider, openProvider, type Provider } from './provider-form.ts';
@@ -55,6 +56,6 @@ async function remove(session: Session, { account, issuer }: Provider, reload: (
   const text = `All sessions that came from ${nameText(issuer)} in account ${account} end now.`;
   if (!(await ask({ title: 'Remove the provider?', text, action: 'Remove', isHarmful: true }))) return;
   await session.admin('AdminRemoveOidcProvider', { account, issuer });
-  note('The provider was removed.');
+  noteAccessChange(session, 'The provider was removed.');
   reload();
 }

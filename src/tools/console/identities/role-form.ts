@@ -5,6 +5,7 @@ import { copyable, note, openForm } from '../dialog.ts';
 import { h } from '../dom.ts';
 import { indentedJson, nameText } from '../format.ts';
 import type { Session } from '../session.ts';
+import { noteAccessChange } from './access-notes.ts';
 import { accountField } from './account-field.ts';
 import { alternatives, field, partsOf, PLAIN, requiredInput, type Fields } from '../form-parts.ts';
 
@@ -48,7 +49,7 @@ export async function openRole(session: Session, { account, name }: Role, reload
   openForm(`Change ${name}`, 'Save changes', fields, async () => {
     const { warnings } = await session.admin('AdminSetRole', { account, name, ...changeOf(parts) });
     return () => {
-      note('The role was updated on every node.');
+      noteAccessChange(session, 'The role was updated on every node.');
       showWarnings(warnings, reload);
     };
   });

@@ -1,11 +1,12 @@
 // The Roles tab, where operators list and delete roles and revoke sessions.
 
 import type { App } from '../app.ts';
-import { actionLink, ask, note, openForm } from '../dialog.ts';
+import { actionLink, ask, openForm } from '../dialog.ts';
 import { button, h, type Child } from '../dom.ts';
 import { countText, nameText } from '../format.ts';
 import { allPages } from '../s3.ts';
 import type { Session } from '../session.ts';
+import { noteAccessChange } from './access-notes.ts';
 import { stackedTable } from '../table.ts';
 import { field, requiredInput } from '../form-parts.ts';
 import { listPage } from '../list-page.ts';
@@ -61,14 +62,14 @@ async function revokeAll(session: Session, { account, name }: Role): Promise<voi
   const text = `All sessions of ${name} end now, and so do the access keys that they created. Those whom the role trusts can assume it again.`;
   if (!(await ask({ title: 'Revoke the sessions?', text, action: 'Revoke', isHarmful: true }))) return;
   await session.admin('AdminRevokeRoleSessions', { account, name });
-  note('The sessions were revoked.');
+  noteAccessChange(session, 'The sessions were revoked.');
 }
 
 async function remove(session: Session, { account, name }: Role, reload: () => void): Promise<void> {
   const text = `All sessions of ${name} end now, and so do the access keys that they created. This cannot be undone.`;
   if (!(await ask({ title: 'Delete the role?', text, action: 'Delete', isHarmful: true }))) return;
   await session.admin('AdminDeleteRole', { account, name });
-  note('The role was deleted.');
+  noteAccessChange(session, 'The role was deleted.');
   reload();
 }
 
@@ -78,7 +79,10 @@ function revokeSession(session: Session): void {
   openForm('Revoke one session', 'Revoke', field('Access key ID of the session', id, hint), async () => {
     const reply = await session.admin('AdminRevokeSession', { access_key_id: id.value.trim() });
     return () =>
-      note(reply.already_revoked ? 'The session had been revoked before.' : 'The session was revoked.');
+      noteAccessChange(
+        session,
+        reply.already_revoked ? 'The session had been revoked before.' : 'The session was revoked.',
+      );
   });
   id.focus();
 }

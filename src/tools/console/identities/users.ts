@@ -7,6 +7,7 @@ import { checkbox, field, PLAIN, type Fields } from '../form-parts.ts';
 import { countText, dayText, scopeText } from '../format.ts';
 import { allPages } from '../s3.ts';
 import type { Session } from '../session.ts';
+import { noteAccessChange } from './access-notes.ts';
 import { stackedTable } from '../table.ts';
 import { accountField, bucketsField } from './account-field.ts';
 import { showCredentials } from './new-credentials.ts';
@@ -107,7 +108,8 @@ async function addUser(
   const { secret_access_key: secret } = reply;
   return () => {
     reload();
-    if (request.update === true && !reply.is_new_key) note('The user was updated on every node.');
+    if (request.update === true && !reply.is_new_key)
+      noteAccessChange(session, 'The user was updated on every node.');
     else if (secret === undefined)
       note('This user already exists. For another key, choose "Add key".', 'bad');
     else showCredentials(session, `Access key of ${request.name}`, { ...reply, secret_access_key: secret });
@@ -122,6 +124,6 @@ async function remove(session: Session, { account, name }: User, reload: () => v
   const text = `Every node refuses the keys of ${name} from now on, and those of its service accounts. Its buckets and objects stay.`;
   if (!(await ask({ title: 'Remove the user?', text, action: 'Remove', isHarmful: true }))) return;
   await session.admin('AdminRemoveUser', { account, name });
-  note('The user was removed.');
+  noteAccessChange(session, 'The user was removed.');
   reload();
 }

@@ -15,12 +15,21 @@ export function webhooksView({ session }: App): HTMLElement {
     about: 'A webhook receives the events of the buckets whose notification configuration names its ARN.',
     action: 'New webhook',
     create: (reload) => openNewWebhook(session, reload),
-    list: (reload) => webhookTable(session, reload),
+    list: (reload) => webhookList(session, reload),
   });
 }
 
-async function webhookTable(session: Session, reload: () => void): Promise<Child> {
-  const { webhooks } = await session.admin('AdminListWebhooks', {});
+async function webhookList(session: Session, reload: () => void): Promise<Child> {
+  const { webhooks, lost_events: losses = [] } = await session.admin('AdminListWebhooks', {});
+  const causes = losses.map(({ cause, count }) => `${nameText(cause)}: ${count}`).join(', ');
+  const text = `Events were lost (${causes}). "predastore webhook list" explains the counts, and "predastore webhook acknowledge" clears them.`;
+  return [
+    losses.length === 0 ? undefined : h('p', { class: 'problem' }, text),
+    webhookTable(session, webhooks, reload),
+  ];
+}
+
+function webhookTable(session: Session, webhooks: readonly Webhook[], reload: () => void): Child {
   if (webhooks.length === 0) return h('p', { class: 'empty' }, 'No webhooks have been added yet.');
   const rows = webhooks.map((webhook): readonly Child[] => [
     h('div', {}, webhook.name, h('small', {}, nameText(webhook.url))),
