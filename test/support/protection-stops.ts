@@ -9,11 +9,15 @@ export const STOPS_ON_ONE_NODE = [
   'replication-paused',
   'webhook-unusable',
   'events-lost',
+  'vault-unavailable',
   'certificate-unusable',
   'scrub-overdue',
 ];
 
-/** Why that test lacks the others. test/unit/cluster/health/findings.test.ts scripts each of them. */
+/**
+ * Why that table lacks the others. test/unit/cluster/health/findings.test.ts shows each of them, but from
+ * scripted reports of the nodes, so it does not prove that the stop leads to such a report.
+ */
 export const OTHER_STOPS = {
   'It is advice, which fails no check.': ['task-disabled', 'drain-stalled'],
   'It appears only after minutes or hours.': [
@@ -30,6 +34,6 @@ export const OTHER_STOPS = {
   ],
   'It needs a recovery.': ['deletions-held', 'replication-held', 'webhook-held', 'kms-key-unreadable'],
   'It needs a second site.': ['replication-failed', 'replication-excluded', 'expiry-awaits-replication'],
-  'It needs another server.': ['vault-unavailable', 'shared-nats-unavailable', 'spinifex-probe'],
+  'It needs another server.': ['shared-nats-unavailable', 'spinifex-probe'],
   'It needs a certificate that the node did not issue.': ['certificate-expiring'],
 };

@@ -2,7 +2,9 @@
 // those that src/node/feature-stops.ts and src/base/platform/task-stops.ts declare.
 
 import { generateKeyPairSync } from 'node:crypto';
+import { once } from 'node:events';
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
@@ -20,12 +22,21 @@ jest.setTimeout(150_000);
 const LIMIT_MS = 90_000;
 const logs = mkdtempSync(join(tmpdir(), 'predastore-audit-'));
 const receiver = new WebhookReceiver();
+const secrets = mkdtempSync(join(tmpdir(), 'predastore-vault-'));
+let isSealed = false;
+const vault = createServer((request, response) => {
+  request.resume();
+  response.writeHead(isSealed ? 503 : 200).end(JSON.stringify({ sealed: isSealed }));
+});
 let cluster;
 let terminal;
 let s3;
 
 beforeAll(async () => {
-  const config = `[access_log]\nfile = "${join(logs, 'access.log')}"\n`;
+  await once(vault.listen(0, '127.0.0.1'), 'listening');
+  writeFileSync(join(secrets, 'token'), 'hvs.test', { mode: 0o600 });
+  const config = `[access_log]\nfile = "${join(logs, 'access.log')}"
+[vault]\naddress = "http://127.0.0.1:${vault.address().port}"\ntoken_file = "${join(secrets, 'token')}"\n`;
   cluster = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0, config });
   await receiver.start();
   await predastore('upgrade finalize');
@@ -35,7 +46,8 @@ beforeAll(async () => {
 afterAll(async () => {
   await cluster?.close();
   await receiver.stop();
-  rmSync(logs, { recursive: true, force: true });
+  vault.close();
+  for (const directory of [logs, secrets]) rmSync(directory, { recursive: true, force: true });
 });
 
 async function predastore(line) {
@@ -172,11 +184,17 @@ const STOPS = {
       await s3('PutObject', { Bucket: 'dropped', Key: 'a', Body: 'x' });
       await until(async () => (await severityOf('events-lost')) !== undefined, LIMIT_MS);
       await predastore("webhook set dropped --account '*'");
+      expect(await predastore('webhook show dropped')).toContain('1 event of accounts that may not use');
     },
     mend: () =>
       followRemedy(terminal, 'status', 'have the receivers list their buckets again', ({ run }) =>
         run('predastore webhook acknowledge'),
       ),
+  },
+  'vault-unavailable': {
+    alert: 'PredastoreVaultUnavailable',
+    cause: () => (isSealed = true),
+    mend: () => (isSealed = false),
   },
   'certificate-unusable': {
     cause: () => {
