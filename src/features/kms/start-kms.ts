@@ -10,6 +10,7 @@ import { NodeKeyFiles } from './copies/node-key-files.ts';
 import { KeyCopies } from './copies/key-copies.ts';
 import { KeyErasure } from './erasure/key-erasure.ts';
 import { KmsKeys } from './kms-keys.ts';
+import { RefusedSecret } from './refused-secret.ts';
 import { vaultSample } from './vault-secrets.ts';
 import { VaultTransit } from './vault-transit.ts';
 import { natsStoreOf } from '../../cluster/nats-server/nats-conf.ts';
@@ -27,7 +28,11 @@ export function startKms(node: MetadataContext, { clock, random, logger, metrics
   const runtime = { clock, random, metrics, logger: logger.child({ part: 'key service' }) };
   const vault =
     config.vault &&
-    new VaultTransit(config.vault, { ...runtime, sample: () => vaultSample(metadata.kmsKeys.unordered()) });
+    new VaultTransit(config.vault, {
+      ...runtime,
+      refused: new RefusedSecret({ ...runtime, directory: directory.path, members: metadata.members }),
+      sample: () => vaultSample(metadata.kmsKeys.unordered()),
+    });
   const copies = keyCopiesOf(node, runtime);
   const erasure = new KeyErasure({
     ...runtime,

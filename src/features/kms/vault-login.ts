@@ -11,6 +11,7 @@ import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { readSecretFile } from '../../base/platform/text-file.ts';
 import { Task } from '../../base/platform/task.ts';
+import type { RefusedSecret } from './refused-secret.ts';
 import { VaultForbidden, type VaultServer } from './vault-server.ts';
 
 const RENEW_MS_MIN = 60_000;
@@ -31,6 +32,7 @@ const REFUSED_SECRET_PAUSE_MS = 3_600_000;
 export interface VaultLoginParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly config: Pick<VaultConfig, 'login'>;
   readonly server: VaultServer;
+  readonly refused: Pick<RefusedSecret, 'pauseMs' | 'note'>;
 }
 
 /** One AppRole login, which concurrent requests share. */
@@ -107,28 +109,33 @@ export class VaultLogin {
   }
 
   #logIn({ mount, roleId, secretIdFile }: VaultLoginConfig & { readonly kind: 'approle' }): Session {
-    const { server, clock } = this.#parts;
-    const body = { role_id: roleId, secret_id: secretIn(secretIdFile) };
-    const token = server
-      .ask({ path: `auth/${mount}/login`, body })
-      .then(({ auth }) => {
+    const { server, refused, clock } = this.#parts;
+    const secretId = secretIn(secretIdFile);
+    const failure = (pauseMs: number, problem: string, cause?: unknown): PredastoreError => {
+      session.untilMs = clock.monotonicMs() + pauseMs;
+      session.failedSecretId = secretId;
+      return new PredastoreError('peer-unreachable', problem, cause);
+    };
+    const logIn = async (): Promise<string> => {
+      const waitMs = await refused.pauseMs(roleId, secretId);
+      const retry = `the node tries again after a change of ${secretIdFile}, or within 20 minutes`;
+      if (waitMs > 0) throw failure(waitMs, `Vault refused the secret id before the restart; ${retry}`);
+      try {
+        const body = { role_id: roleId, secret_id: secretId };
+        const { auth } = await server.ask({ path: `auth/${mount}/login`, body });
         const issued = auth?.['client_token'];
         if (typeof issued !== 'string')
           throw new PredastoreError('peer-protocol', 'the login returned no token');
         session.untilMs = clock.monotonicMs() + (lifetimeOf(auth) || Infinity) * LIFETIME_FRACTION;
         return issued;
-      })
-      .catch((error: unknown) => {
+      } catch (error) {
         const { pauseMs, advice } = afterFailedLogin(error, secretIdFile);
-        session.untilMs = clock.monotonicMs() + pauseMs;
-        session.failedSecretId = body.secret_id;
-        throw new PredastoreError(
-          'peer-unreachable',
-          `the login failed (${messageOf(error)})${advice}`,
-          error,
-        );
-      });
-    const session: Session = { token, untilMs: Infinity };
+        const failed = failure(pauseMs, `the login failed (${messageOf(error)})${advice}`, error);
+        if (pauseMs === REFUSED_SECRET_PAUSE_MS) await refused.note(roleId, secretId);
+        throw failed;
+      }
+    };
+    const session: Session = { token: logIn(), untilMs: Infinity };
     return session;
   }
 

@@ -6,10 +6,11 @@
 import type { VaultConfig } from '../../contracts/config/config.ts';
 import { errorCodeOf, PredastoreError } from '../../base/core/errors.ts';
 import { VaultHealth, type VaultHealthParts } from './vault-health.ts';
-import { VaultLogin } from './vault-login.ts';
+import { VaultLogin, type VaultLoginParts } from './vault-login.ts';
 import { VaultForbidden, VaultServer, type VaultAnswer } from './vault-server.ts';
 
-export interface VaultTransitParts extends Omit<VaultHealthParts, 'server' | 'tryAccess'> {
+export interface VaultTransitParts
+  extends Omit<VaultHealthParts, 'server' | 'tryAccess'>, Pick<VaultLoginParts, 'refused'> {
   /** A stored secret that Vault has wrapped. Undefined if no enabled key depends on Vault. */
   readonly sample: () => { readonly vaultKey: string; readonly wrapped: string } | undefined;
 }
@@ -21,11 +22,11 @@ export class VaultTransit {
   readonly #health: VaultHealth;
   readonly #sample: VaultTransitParts['sample'];
 
-  constructor(config: VaultConfig, { sample, ...runtime }: VaultTransitParts) {
+  constructor(config: VaultConfig, { sample, refused, ...runtime }: VaultTransitParts) {
     const server = new VaultServer(config);
     this.#mount = config.mount;
     this.#server = server;
-    this.#login = new VaultLogin({ ...runtime, config, server });
+    this.#login = new VaultLogin({ ...runtime, config, server, refused });
     this.#health = new VaultHealth({
       ...runtime,
       server,

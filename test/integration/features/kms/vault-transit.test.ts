@@ -12,6 +12,7 @@ import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import { VAULT_WAITING_MAX } from '../../../../src/base/core/limits.ts';
 import { ensureCertificates } from '../../../../src/net/pki/certificates.ts';
 import { openS3Authority } from '../../../../src/net/pki/s3-authority.ts';
+import { RefusedSecret } from '../../../../src/features/kms/refused-secret.ts';
 import { VaultTransit } from '../../../../src/features/kms/vault-transit.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
@@ -94,13 +95,20 @@ const appRole = { kind: 'approle', mount: 'approle', roleId: 'role', secretIdFil
 let address;
 let transit;
 
-function transitWith(settings = {}, sample) {
+/** Clients with the same `home` stand for the starts of one node. */
+function transitWith(
+  settings = {},
+  sample,
+  { home = mkdtempSync(join(directory, 'node-')), clock = new TestClock(), clusterVersion = 6 } = {},
+) {
   const login = { kind: 'token', file: secretFile };
   const config = { address, redirectAddresses: [], login, mount: 'transit', timeoutMs: 5_000, ...settings };
-  const [clock, gauges] = [new TestClock(), new Map()];
+  const gauges = new Map();
+  const runtime = { clock, logger: silentLogger };
+  const refused = new RefusedSecret({ ...runtime, directory: home, members: { clusterVersion } });
   const metrics = { gauge: (name) => ({ set: (value) => gauges.set(name, value) }) };
   return {
-    client: new VaultTransit(config, { clock, logger: silentLogger, metrics, sample: () => sample }),
+    client: new VaultTransit(config, { ...runtime, refused, metrics, sample: () => sample }),
     clock,
     gauges,
   };
@@ -294,6 +302,38 @@ test('a refused secret id is an outage, and is repeated only after an hour or wh
   mood = 'well';
   await clock.advance(10_000);
   await expect(client.wrap('tenant', master)).resolves.toMatch(/^vault:v1:/);
+});
+
+test.each([
+  [6, 2],
+  [5, 30],
+])(
+  'at cluster version %i, 30 restarts with a refused secret id cause %i logins',
+  async (clusterVersion, count) => {
+    const secretIdFile = join(directory, 'secret-id');
+    writeFileSync(secretIdFile, 'old', { mode: 0o600 });
+    const node = { home: mkdtempSync(join(directory, 'node-')), clock: new TestClock(), clusterVersion };
+    const restart = () =>
+      transitWith({ login: { ...appRole, secretIdFile } }, undefined, node).client.wrap('tenant', master);
+    mood = 'refusing logins';
+    for (let minute = 0; minute < 30; minute += 1) {
+      await expect(restart()).rejects.toMatchObject({ code: 'peer-unreachable' });
+      await node.clock.advance(60_000);
+    }
+    expect(logins).toBe(count);
+    mood = 'well';
+    writeFileSync(secretIdFile, 'new');
+    await expect(restart()).resolves.toMatch(/^vault:v1:/);
+  },
+);
+
+test('the sample of a refusal is readable, and a wrong clock does not prolong its pause', async () => {
+  const pauseAt = (nowMs) =>
+    new RefusedSecret({ directory: 'test/golden/vault-refusal-v1', clock: { nowMs: () => nowMs } }).pauseMs(
+      'role',
+      'old',
+    );
+  expect(await Promise.all([1_800_000_060_000, 0].map(pauseAt))).toEqual([19 * 60_000, 0]);
 });
 
 test('the path of the address and the AppRole mount are used', async () => {

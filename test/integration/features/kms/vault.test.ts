@@ -39,6 +39,7 @@ let isFrozen = false;
       },
     };
     return new VaultTransit(config, {
+      refused: { pauseMs: async () => 0, note: async () => undefined },
       clock,
       logger: silentLogger,
       metrics: noMetrics,
