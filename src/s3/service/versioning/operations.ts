@@ -15,9 +15,10 @@ import {
   METADATA_EPOCH_HEADER,
   VERSION_LOSS_HEADER,
 } from '../../../contracts/replica.ts';
-import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import { isSnapshotBucket } from '../../../contracts/snapshot-buckets.ts';
-import { authorizeCurrentBucket } from '../access/access.ts';
+import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
+import { authorizeCurrentBucket, isAllowedOnKey } from '../access/access.ts';
 import { changeBucket, onBucket } from '../bucket-settings.ts';
 import { untyped, type ServiceParts } from '../handler.ts';
 
@@ -44,7 +45,7 @@ export const versioningOperations = (parts: ServiceParts) => ({
   GetBucketVersioning: untyped<'GetBucketVersioning'>(async (request, call) => {
     const bucket = await authorizeCurrentBucket(parts, call, request, 's3:GetBucketVersioning');
     const { versioning, id, created } = bucket;
-    const losses = await lossHeadersOf(parts, bucket, request);
+    const losses = await lossHeadersOf(parts, call, bucket, request);
     const epoch = [parts.sessions.metadataEpoch || FIRST_EPOCH, parts.losses.lastDiscardOf(id) ?? []];
     return {
       result: versioning === undefined ? {} : { Status: versioning },
@@ -60,11 +61,13 @@ export const versioningOperations = (parts: ServiceParts) => ({
 
 /** Only on request, because the answers involve other nodes. The count does not cover snapshots. */
 async function lossHeadersOf(
-  { losses }: ServiceParts,
+  parts: ServiceParts,
+  call: OperationCall,
   bucket: BucketRecord,
   { ReplicaLosses: asksForBucket, ReplicaLossOf: version }: RequestOf<'GetBucketVersioning'>,
 ): Promise<Readonly<Record<string, string>>> {
   if (isSnapshotBucket(bucket)) return {};
+  const { losses } = parts;
   const ofBucket = asksForBucket === true ? { [BUCKET_LOSSES_HEADER]: await losses.ofBucket(bucket.id) } : {};
   if (version === undefined) return ofBucket;
   const [versionId = '', encodedKey = ''] = version.split('/');
@@ -72,6 +75,10 @@ async function lossHeadersOf(
   const isNamed = isVersionId(versionId) || [NULL_VERSION, CURRENT_VERSION].includes(versionId);
   if (!isNamed || key === '' || Buffer.byteLength(key) > OBJECT_KEY_BYTES_MAX)
     throw invalidRequest('ReplicaLossOf needs a version id, a slash and a key in base64url.');
+  // The answer reveals that the key exists, and the nodes may have to read its shards.
+  const may = (action: string): Promise<boolean> => isAllowedOnKey(parts, call, bucket, { Key: key, action });
+  if (!(await may('s3:ReplicateObject')) && !(await may('s3:GetObject')))
+    throw deniedBecause('ReplicaLossOf needs s3:ReplicateObject or s3:GetObject for that key.');
   return { ...ofBucket, [VERSION_LOSS_HEADER]: await losses.ofVersion({ bucket, key }, versionId) };
 }
 

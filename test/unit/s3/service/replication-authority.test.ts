@@ -489,3 +489,19 @@ test('a session installs a rule only if its role and its session policy both let
   expect(await installs(everything, part)).toEqual(['AccessDenied', 'ok']);
   expect(await installs(part, everything)).toEqual(['AccessDenied', 'ok']);
 });
+
+describe('the question whether a version is lost', () => {
+  const ASK = allow('s3:GetBucketVersioning');
+
+  test.each([
+    ['only the bucket', [ASK], USER, 'AccessDenied'],
+    ['other keys', [ASK, allow('s3:*', 'arn:aws:s3:::photos/own/*')], USER, 'AccessDenied'],
+    ['another account', [], OTHER_TENANT, 'AccessDenied'],
+    ['replicas of the key', [ASK, allow('s3:ReplicateObject', OBJECTS)], USER, 'ok'],
+    ['reads of the key', [ASK, allow('s3:GetObject', OBJECTS)], USER, 'ok'],
+  ])('with permissions for %s', async (_title, statements, caller, expected) => {
+    const { outcome } = await start([], { statements });
+    const request = { Bucket: 'photos', ReplicaLossOf: `current/${Buffer.from('k').toString('base64url')}` };
+    expect(await outcome('GetBucketVersioning', request, caller)).toBe(expected);
+  });
+});
