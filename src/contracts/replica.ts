@@ -32,9 +32,17 @@ export const VERSION_LOSS_HEADER = 'x-predastore-version-loss';
 /**
  * `none`: the version is readable, or is absent for another reason than a discard. `lost`: it takes its bytes
  * again. `locked`: it does not, because a lock protects its readable parts. `unavailable`: it does not,
- * because a node or a disk may still have them.
+ * because a node or a disk may still have them. `possibly-discarded`: it is absent, and the bucket has had
+ * too many discards to say why.
  */
-export const VERSION_LOSSES = ['none', 'lost', 'locked', 'unavailable', 'discarded'] as const;
+export const VERSION_LOSSES = [
+  'none',
+  'lost',
+  'locked',
+  'unavailable',
+  'discarded',
+  'possibly-discarded',
+] as const;
 export type VersionLoss = (typeof VERSION_LOSSES)[number];
 
 /** The longest list of buckets that a replica carries. */

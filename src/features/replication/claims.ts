@@ -3,7 +3,7 @@
 //
 // A version is claimed while it is pending or failed for a site that exists, and while its destination is
 // being verified or is in doubt (loss-doubts.ts). One that is left out on purpose is not. A copy that lacks
-// only what its store does not implement counts as delivered.
+// only some properties counts as delivered.
 
 import type { Clock } from '../../base/platform/clock.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
@@ -12,10 +12,11 @@ import { replicationRules } from '../../objects/replication-rules.ts';
 import { unfinishedAt, type Controls } from './controls.ts';
 import type { LossDoubts } from './loss-doubts.ts';
 import type { ReplicationSites } from './sites/replication-sites.ts';
-import { statesOf } from './status/version-state.ts';
+import { statesOf, type Exclusion } from './status/version-state.ts';
 
 /** Each deletion asks, and a read takes several requests. */
 const CACHE_MS = 1_000;
+const WITH_BYTES: readonly Exclusion[] = ['not-implemented', 'replica-change'];
 
 export interface ClaimParts {
   readonly sites: Pick<ReplicationSites, 'route'>;
@@ -46,7 +47,7 @@ export function claimsOf({
         // Access to a site may have been withdrawn by mistake, or its secret may be unreadable for now.
         if (route.kind === 'refused' && route.cause !== 'site-access') return false;
         const isThere =
-          state === undefined || (state.state === 'excluded' && state.exclusion === 'not-implemented');
+          state === undefined || (state.state === 'excluded' && WITH_BYTES.includes(state.exclusion));
         if (!isThere) return state.state !== 'excluded' || state.exclusion === 'no-access';
         if (inDoubt.has(rule.Destination.Bucket)) return true;
         return unfinishedAt(verifications, route.siteName, bucket.name).length > 0;

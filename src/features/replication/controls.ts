@@ -3,7 +3,7 @@
 // Requests are stored in a KV bucket that backups omit. Once the upgrade is finalized, the pause is also a
 // metadata record. Replication is paused while either says so.
 
-import { present } from '../../base/core/assert.ts';
+import { assert, present } from '../../base/core/assert.ts';
 import type { Expectation, Versioned } from '../../metadata/records/commits.ts';
 import { leaseStore, type KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
 import { VERSION_5, VERSION_6 } from '../../contracts/cluster-version.ts';
@@ -50,7 +50,7 @@ export interface Scope {
   readonly refill?: boolean;
   /** The site may have been recovered, so it may lack even the versions that came from it. */
   readonly recovered?: boolean;
-  /** Only what the site has lost or discarded is sent again. Releases up to 0.8.0 verify everything. */
+  /** Only what the site has lost or discarded is sent again. See `mayCheckLosses`. */
   readonly lossesOnly?: boolean;
 }
 
@@ -98,6 +98,11 @@ export class Controls {
   /** Whether the progress and the identities of destinations may be stored. */
   get mayStoreProgress(): boolean {
     return this.#metadata.members.clusterVersion >= VERSION_5;
+  }
+
+  /** Whether `lossesOnly`, and the losses of a destination, may be stored. */
+  get mayCheckLosses(): boolean {
+    return this.#metadata.members.clusterVersion >= VERSION_6;
   }
 
   /**
@@ -148,6 +153,7 @@ export class Controls {
 
   /** Requests a verification of `scope`. If too many are unfinished, it covers its site, or everything. */
   async verify(scope: Scope): Promise<void> {
+    assert(scope.lossesOnly !== true || this.mayCheckLosses, 'a check of losses needs cluster version 6');
     const { bucket: _bucket, ...wholeSite } = scope;
     if ((await this.#addScope(scope)) || (await this.#addScope(wholeSite))) return;
     await this.request({ action: 'verify' });

@@ -11,6 +11,7 @@
 //   6. A delete marker that a lifecycle rule may have written is not sent (objects/removal.ts).
 //   7. A verification records a missing version as pending before it sends it, so it need not await that.
 //   8. A copy may be complete without a property that its store does not implement, but never without a lock.
+//   9. A version whose copy is lost or discarded is sent, pending or failed. It is never excluded.
 
 import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import type { CopyRecord } from '../../contracts/records.ts';
@@ -61,6 +62,7 @@ import {
   isRecordedAsComplete,
   needsVerification,
   UNKNOWN_ORIGIN,
+  wasAttempted,
   type AddressedVersion,
   type CopyParts,
   type VersionToCopy,
@@ -71,6 +73,8 @@ const SKIPPED = { kind: 'skipped' } as const;
 const NEEDS_UPGRADE: SiteRefusal = { kind: 'refused', status: 409, reason: 'DestinationNeedsUpgrade' };
 const LONGER_RETENTION: SiteRefusal = { kind: 'refused', status: 409, reason: 'DestinationRetainsLonger' };
 const PARTLY_LOST: SiteRefusal = { kind: 'refused', status: 409, reason: 'LockedCopyPartlyLost' };
+const NEEDS_REFILL: SiteRefusal = { kind: 'refused', status: 409, reason: 'OriginNeedsRefill' };
+const POSSIBLY_DISCARDED: SiteRefusal = { kind: 'refused', status: 409, reason: 'CopyDiscardedOrDeleted' };
 /** The empty name keeps nodes of earlier releases from sending the version when they verify copies. */
 const SUPERSEDED: CopyRecord = { state: 'SKIPPED', reason: 'Superseded', version: '' };
 const POSSIBLE_EXPIRY: CopyRecord = { state: 'SKIPPED', reason: 'PossibleExpiry' };
@@ -111,15 +115,40 @@ async function endWithoutTransfer(
   parts: CopyParts,
   version: AddressedVersion,
 ): Promise<CopyEnding | undefined> {
+  const { record, destination, pendingWork } = version;
+  const isUnsent = pendingWork === undefined && !wasAttempted(version);
+  if (isUnsent && cameFrom(record, destination) !== 'yes') return SKIPPED;
   const loss = await lossOfCopy(version);
   if (typeof loss === 'object') return fail(parts, version, loss);
-  if (loss === 'lost' || loss === 'locked' || loss === 'unavailable')
-    return withholdRepair(parts, version, loss);
-  if (loss === 'discarded') return compareWithCopy(parts, { ...version, isRecovered: true });
-  if (loss === undefined || version.isLossCheck !== true) return compareWithCopy(parts, version);
+  if (loss === 'discarded' || loss === 'possibly-discarded') return withholdDiscarded(parts, version, loss);
+  if (loss !== undefined && loss !== 'none') return withholdRepair(parts, version, loss);
+  if (isUnsent) return SKIPPED;
+  return loss === undefined ? compareWithCopy(parts, version) : endWithoutLoss(parts, version);
+}
+
+/** The copy is readable or was removed on purpose, so a check of losses does only the pending work. */
+async function endWithoutLoss(parts: CopyParts, version: AddressedVersion): Promise<CopyEnding | undefined> {
+  if (version.isLossCheck !== true) return compareWithCopy(parts, version);
   return version.pendingWork === undefined
     ? SKIPPED
     : compareWithCopy(parts, { ...version, isVerified: false });
+}
+
+/** Where sending might undo a deletion, the version fails. That keeps it here until an operator decides. */
+function withholdDiscarded(
+  parts: CopyParts,
+  version: AddressedVersion,
+  loss: 'discarded' | 'possibly-discarded',
+): Promise<CopyEnding | undefined> {
+  if (needsRefill(version)) return fail(parts, version, NEEDS_REFILL);
+  const isUnasked = version.isLossCheck === true && version.pendingWork === undefined;
+  return loss === 'possibly-discarded' && isUnasked
+    ? fail(parts, version, POSSIBLY_DISCARDED)
+    : compareWithCopy(parts, version);
+}
+
+function needsRefill({ record, destination, isRefill }: AddressedVersion): boolean {
+  return record.replication === 'REPLICA' && isRefill !== true && cameFrom(record, destination) !== 'no';
 }
 
 /** The destination lists the version, but cannot read it. Resolves with undefined if it takes the bytes. */
@@ -128,10 +157,9 @@ async function withholdRepair(
   version: AddressedVersion,
   loss: 'lost' | 'locked' | 'unavailable',
 ): Promise<CopyEnding | undefined> {
-  const { record, rule, copy, destination, remote, isRefill } = version;
+  const { copy, destination, remote } = version;
   // The change would travel with the bytes.
-  if (hasUnsentChange(record, rule) && !takesReplicas(rule) && isRefill !== true)
-    return skip(parts, version, { ...nameOf(copy), ...REPLICA_CHANGE });
+  if (needsRefill(version) && keepsChange(version, true)) return fail(parts, version, NEEDS_REFILL);
   if (loss === 'locked') return fail(parts, version, PARTLY_LOST);
   if (loss === 'lost') return destination.refusal && fail(parts, version, destination.refusal);
   if (copy?.state !== 'PENDING' || needsVerification(version))
@@ -283,15 +311,20 @@ function gone({ pendingWork }: AddressedVersion): CopyEnding {
   throw new PredastoreError('metadata-unavailable', 'the version was deleted while it was verified');
 }
 
+/** Whether a client's change of this replica must not reach the destination. */
+function keepsChange({ record, rule, isRefill }: AddressedVersion, mayBeOrigin: boolean): boolean {
+  const isChanged = hasUnsentChange(record, rule) || (mayBeOrigin && mayHaveUnsentChange(record, rule));
+  return isChanged && !takesReplicas(rule) && isRefill !== true;
+}
+
 /** The destination has the bytes, or had them and is not to get them again. */
 async function updateCopy(
   parts: CopyParts,
   version: AddressedVersion,
   mayBeOrigin: boolean,
 ): Promise<CopyEnding> {
-  const { record, rule, pendingWork, copy, isRefill } = version;
-  if (hasUnsentChange(record, rule) && !takesReplicas(rule) && isRefill !== true)
-    return skip(parts, version, { ...nameOf(copy), ...REPLICA_CHANGE });
+  const { record, pendingWork, copy, isRefill } = version;
+  if (keepsChange(version, mayBeOrigin)) return skip(parts, version, { ...nameOf(copy), ...REPLICA_CHANGE });
   const outdated = outdatedProperties(parts, version, mayBeOrigin);
   const { name, refusal } = await sendUnlessReplaced(parts, version, outdated);
   const isDeletedThere = record.replication === 'REPLICA' && isRefill !== true && refusal?.status === 404;

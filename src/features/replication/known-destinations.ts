@@ -9,7 +9,7 @@ import { PredastoreError } from '../../base/core/errors.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { SiteConfig } from '../../contracts/config/config.ts';
 import { fields, firstVersion, mapOf, parsed, text } from '../../contracts/stored-fields.ts';
-import { LOSSES_UNKNOWN, NO_LOSSES } from '../../contracts/replica.ts';
+import { DISCARD_SEPARATOR, LOSSES_UNKNOWN, NO_LOSSES } from '../../contracts/replica.ts';
 import type { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
 import { NO_BUCKET, type Destination, type Target } from './destination.ts';
 
@@ -43,6 +43,8 @@ export interface KnownDestinationsParts {
   readonly values: Pick<KvBucket, 'read' | 'write'>;
   /** While this is false, only this leader remembers the identities. */
   readonly mayStore: () => boolean;
+  /** While this is false, the identities are those of release 0.8.0. */
+  readonly mayStoreLosses: () => boolean;
   /** Those that enabled rules name. The array stays the same while they do not change. */
   readonly places: () => readonly Place[];
   /** A text that changes with the rules that are in force for the bucket. */
@@ -71,7 +73,9 @@ export class KnownDestinations {
 
   /** Calls `onChange` before it stores another identity, so that the next leader repeats a failed call. */
   note(place: Place, destination: Destination, onChange: (change: Change) => Promise<void>): Promise<void> {
-    const identity = identityOf(destination) + lossesOf(destination);
+    const earlier = earlierIdentityOf(destination);
+    const losses = this.#parts.mayStoreLosses() ? lossesOf(destination) : undefined;
+    const identity = losses === undefined ? earlier : identityOf(destination) + losses;
     // A verification would fail every version while a new bucket has no versioning yet.
     if (destination.refusal !== undefined && identity !== GONE) return Promise.resolve();
     return this.#changes.run(async () => {
@@ -80,14 +84,13 @@ export class KnownDestinations {
       const known = knownIn(seen, place);
       const entry = { [nameOf(place)]: addressOf(place) + identity };
       let next = isNews(known, identity) ? this.#withRoom({ ...seen, ...entry }) : undefined;
-      if (
-        next !== undefined &&
-        known !== undefined &&
-        !identity.startsWith(known.slice(0, 2 * HASH_LENGTH))
-      ) {
+      const isSame = [identity, earlier].some((one) =>
+        one.startsWith(known?.slice(0, 2 * HASH_LENGTH) ?? ''),
+      );
+      if (next !== undefined && !isSame) {
         await onChange('replaced');
         next = this.#withRoom({ ...next, ...this.#rulesEntry(place.bucket) }) ?? next;
-      } else if (next !== undefined && lossesOf(destination) !== '') await onChange('losses');
+      } else if (next !== undefined && (losses ?? '') !== '') await onChange('losses');
       if (next !== undefined || this.#unstored.has(key)) await this.#write(key, next ?? seen, sequence);
     });
   }
@@ -157,11 +160,14 @@ export async function isNoted(
   values: Pick<KvBucket, 'read'>,
   place: Place,
   destination: Destination,
+  mayStoreLosses: boolean,
 ): Promise<boolean> {
   const stored = await values.read(keyOf(place.bucket));
   const known = knownIn(parsed(valueFields, stored?.payload)?.seen ?? {}, place);
   if (known === undefined) return destination.losses === NO_LOSSES;
-  return known.startsWith(identityOf(destination) + lossesOf(destination));
+  return known.startsWith(
+    mayStoreLosses ? identityOf(destination) + lossesOf(destination) : earlierIdentityOf(destination),
+  );
 }
 
 /** The bucket that the site had at another address counts as gone. */
@@ -181,6 +187,13 @@ function identityOf({ id, createdMs, epoch, refusal }: Destination): string {
   if (refusal?.reason === NO_BUCKET.reason) return GONE;
   const bucket = id ?? createdMs?.toString();
   return bucket === undefined ? UNKNOWN : shortHash(bucket) + (epoch === undefined ? '' : shortHash(epoch));
+}
+
+/** Release 0.8.0 takes the last discard for a part of the epoch. */
+function earlierIdentityOf(destination: Destination): string {
+  const { epoch, lastDiscard } = destination;
+  if (lastDiscard === undefined) return identityOf(destination);
+  return identityOf({ ...destination, epoch: [epoch, lastDiscard].join(DISCARD_SEPARATOR) });
 }
 
 /** Follows the identity. It is empty if there is nothing to verify, or if the site cannot tell yet. */

@@ -41,7 +41,13 @@ export interface LeaderTermParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly sites: Pick<ReplicationSites, 'refresh' | 'route'>;
   readonly controls: Pick<
     Controls,
-    'read' | 'isPaused' | 'verify' | 'noteProgress' | 'mayStoreProgress' | 'recordedHistory'
+    | 'read'
+    | 'isPaused'
+    | 'verify'
+    | 'noteProgress'
+    | 'mayStoreProgress'
+    | 'mayCheckLosses'
+    | 'recordedHistory'
   >;
   readonly deletionGate: Pick<DeletionGate, 'admit'>;
   readonly values: DestinationWatchParts['values'];

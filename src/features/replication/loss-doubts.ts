@@ -1,24 +1,27 @@
 // Asks the destinations of a bucket about their losses before lifecycle rules act on it. The replicating node
 // asks an idle site only every hour, and a rule could remove the last copy of a version meanwhile.
 //
-// A destination is in doubt while it is still counting, or reports a loss that the replicating node has not
-// noted yet. After that, the verification and then the records hold the versions that it concerns. A site
-// that does not answer keeps its last verdict, so that an outage alone does not stop lifecycle rules.
+// A destination is in doubt while it is still counting, has no bucket, or reports a loss that the replicating
+// node has not noted yet. After that, the verification and then the records hold the versions that it
+// concerns. A site that does not answer keeps its last verdict, so that an outage alone does not stop
+// lifecycle rules.
+//
+// Before cluster version 6 no loss is noted, so the doubt lasts as long as the loss.
 
 import { LRUCache } from 'lru-cache';
 import { messageOf } from '../../base/core/errors.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
-import { LOSSES_UNKNOWN } from '../../contracts/replica.ts';
+import { LOSSES_UNKNOWN, NO_LOSSES } from '../../contracts/replica.ts';
 import type { Controls } from './controls.ts';
-import { describePredastore, type Destination, type Target } from './destination.ts';
-import { isNoted, type KnownDestinationsParts } from './known-destinations.ts';
+import { describePredastore, NO_BUCKET, type Destination, type Target } from './destination.ts';
+import { isNoted, type KnownDestinationsParts, type Place } from './known-destinations.ts';
 import type { RemoteSite } from './remote-site.ts';
 import type { ReplicationSites } from './sites/replication-sites.ts';
 
 /** Each deletion asks. */
-const ANSWER_AGE_MAX_MS = 5_000;
+export const ANSWER_AGE_MAX_MS = 5_000;
 /** For a site that does not answer, and for another kind of store. */
 export const SILENCE_AGE_MAX_MS = 60_000;
 const ANSWER_WAIT_MS = 10_000;
@@ -27,7 +30,7 @@ const CACHED_MAX = 10_000;
 export interface LossDoubtsParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly sites: Pick<ReplicationSites, 'route' | 'refresh'>;
   readonly values: Pick<KnownDestinationsParts['values'], 'read'>;
-  readonly controls: Pick<Controls, 'verify'>;
+  readonly controls: Pick<Controls, 'verify' | 'mayCheckLosses'>;
 }
 
 interface Verdict {
@@ -85,19 +88,28 @@ export class LossDoubts {
   }
 
   /** Undefined if the site does not answer, or is another kind of store. */
-  async #ask(name: string, target: Target, { requestedFor }: Verdict): Promise<Verdict | undefined> {
-    const { sites, values, controls } = this.#parts;
-    const site = (await sites.refresh()).find(({ config }) => config.name === name);
+  async #ask(name: string, target: Target, before: Verdict): Promise<Verdict | undefined> {
+    const site = (await this.#parts.sites.refresh()).find(({ config }) => config.name === name);
     const destination = site && (await this.#describe(site, target));
     if (site === undefined || destination === undefined) return undefined;
-    const { id, losses, epoch, lastDiscard, refusal } = destination;
+    const { losses, refusal } = destination;
+    if (losses === LOSSES_UNKNOWN || refusal?.reason === NO_BUCKET.reason)
+      return { ...before, isInDoubt: true };
     if (losses === undefined) return refusal === undefined ? { isInDoubt: false } : undefined;
-    if (losses === LOSSES_UNKNOWN) return { isInDoubt: true, requestedFor };
-    if (await isNoted(values, { ...target, site: site.config }, destination)) return { isInDoubt: false };
+    return this.#judge({ ...target, site: site.config }, destination, before);
+  }
+
+  async #judge(place: Place, destination: Destination, { requestedFor }: Verdict): Promise<Verdict> {
+    const { values, controls } = this.#parts;
+    const { id, losses, epoch, lastDiscard } = destination;
+    const { mayCheckLosses } = controls;
+    if (losses !== NO_LOSSES && !mayCheckLosses) return { isInDoubt: true, requestedFor };
+    if (await isNoted(values, place, destination, mayCheckLosses)) return { isInDoubt: false };
     // The request outlives this process, and makes the replicating node ask the site.
     const report = JSON.stringify([id, epoch, losses, lastDiscard]);
+    const kind = mayCheckLosses ? { lossesOnly: true } : { recovered: true };
     if (report !== requestedFor)
-      await controls.verify({ site: name, bucket: target.bucket.name, lossesOnly: true });
+      await controls.verify({ site: place.site.name, bucket: place.bucket.name, ...kind });
     return { isInDoubt: true, requestedFor: report };
   }
 

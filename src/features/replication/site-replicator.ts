@@ -7,7 +7,7 @@
 import type { BucketRecord } from '../../contracts/records.ts';
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { ListedVersion } from '../../metadata/view/version-listing.ts';
-import { NO_COPIES, pendingFor, takesReplicas, withDeliveredCopies } from '../../objects/copy-state.ts';
+import { NO_COPIES, pendingFor, withDeliveredCopies } from '../../objects/copy-state.ts';
 import { versionsOfKey } from '../../objects/read/find-record.ts';
 import { markerCause } from '../../objects/removal.ts';
 import { replicationRules } from '../../objects/replication-rules.ts';
@@ -22,7 +22,7 @@ import { RetrySchedule, type ScheduledFailure, type ScheduledVersion } from './r
 import { SiteScans, type ScanScope } from './site-scans.ts';
 import type { ReplicationSites } from './sites/replication-sites.ts';
 import type { ScanOptions, VersionReader } from './version-reader.ts';
-import { needsVerification, type CopyParts, type VersionToCopy } from './version-to-copy.ts';
+import { needsVerification, wasAttempted, type CopyParts, type VersionToCopy } from './version-to-copy.ts';
 
 const WORKERS: Readonly<Record<SizeClass, number>> = { small: WORKERS_PER_SHARE + 2, large: 4 };
 /** Each worker of the large size class has at most one multipart upload open. */
@@ -172,12 +172,10 @@ export class SiteReplicator {
     const rules = replicationRules(bucket, key, record);
     return rules.flatMap((rule) => {
       const pendingWork = pendingFor(bucket, record, rule, rules);
-      const wasAttempted =
-        record.copies?.[rule.Destination.Bucket] !== undefined ||
-        (record.replication === 'REPLICA'
-          ? isRefill || (takesReplicas(rule) && record.revised !== undefined)
-          : record.replication !== undefined);
-      if (pendingWork === undefined && !(verify && wasAttempted)) return [];
+      // Any replica may be the last copy of what its origin has lost.
+      const mayBeLastCopy = record.replication === 'REPLICA' && record.deleteMarker !== true;
+      const isChecked = verify && (mayBeLastCopy || wasAttempted({ record, rule, isRefill }));
+      if (pendingWork === undefined && !isChecked) return [];
       const route = sites.route(bucket, rule, record);
       if (route.kind !== 'allowed' || route.siteName !== site.config.name) return [];
       const to = route.bucket;

@@ -4,7 +4,7 @@ import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
 import type { CopyRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { ChangeHolds } from '../../metadata/leases/change-holds.ts';
 import type { MetadataStore } from '../../metadata/metadata-store.ts';
-import type { PendingWork } from '../../objects/copy-state.ts';
+import { takesReplicas, type PendingWork } from '../../objects/copy-state.ts';
 import type { ObjectLocator, ObjectStore } from '../../objects/object-store.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Destination, Destinations } from './destination.ts';
@@ -89,6 +89,17 @@ export function copyAt(
 /** Whether the record says that the destination has the version, and no client has changed it since. */
 export function isDelivered({ record, rule }: Pick<VersionToCopy, 'record' | 'rule'>): boolean {
   return (record.copies?.[rule.Destination.Bucket]?.state ?? record.replication) === 'COMPLETED';
+}
+
+/** Whether a verification is to send the version if the destination lacks it. */
+export function wasAttempted({
+  record,
+  rule,
+  isRefill,
+}: Pick<VersionToCopy, 'record' | 'rule' | 'isRefill'>): boolean {
+  if (record.copies?.[rule.Destination.Bucket] !== undefined) return true;
+  if (record.replication !== 'REPLICA') return record.replication !== undefined;
+  return isRefill === true || (takesReplicas(rule) && record.revised !== undefined);
 }
 
 /**

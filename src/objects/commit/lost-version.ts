@@ -5,6 +5,7 @@
 //   2. Only lost bytes are replaced: none that a silent node or a failed disk may hold, and no readable part
 //      of a locked version. The sender may lack the right to delete those.
 //   3. The version keeps its place, its date, its class, its tags, its ACL and its locks.
+//   4. A version that needed a key to be read still needs one.
 
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
@@ -18,10 +19,16 @@ const STORED_FORM = ['v', 'blobs', 'parts', 'upload', 'appended', 'customerKey',
 export async function lossOf(
   { recordProbe, time }: ObjectContext,
   record: ObjectRecord,
-): Promise<Exclude<VersionLoss, 'discarded'>> {
+): Promise<Exclude<VersionLoss, 'discarded' | 'possibly-discarded'>> {
   const fault = record.blobs.length === 0 ? undefined : await recordProbe?.faultOf(record);
   if (fault !== 'partly-lost') return fault ?? 'none';
   return lockVerdict(record, time) === 'free' ? 'lost' : 'locked';
+}
+
+function mayStandIn(sent: ObjectRecord, stored: ObjectRecord): boolean {
+  const keepsEncryption =
+    stored.kms === undefined ? stored.customerKey === undefined : sent.kms !== undefined;
+  return keepsEncryption && stored.etag === sent.etag && stored.size === sent.size;
 }
 
 /** Resolves with undefined if `stored` is readable, and rejects if it is not and must stay as it is. */
@@ -30,10 +37,9 @@ export async function withBytesOf(
   stored: ObjectRecord,
   sent: ObjectRecord,
 ): Promise<ObjectRecord | undefined> {
-  if (stored.versionId !== sent.versionId) return undefined;
   const loss = await lossOf(context, stored);
   if (loss === 'none') return undefined;
-  if (loss !== 'lost' || stored.etag !== sent.etag || stored.size !== sent.size)
+  if (loss !== 'lost' || !mayStandIn(sent, stored))
     throw new PredastoreError(
       'shards-unavailable',
       'this version exists, and can be neither read nor replaced; see "predastore lost list"',

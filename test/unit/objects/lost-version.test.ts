@@ -2,10 +2,11 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
+import { composeVersionId } from '../../../src/base/core/ids.ts';
 import { withBytesOf } from '../../../src/objects/commit/lost-version.ts';
 import {
   DISCARDS,
-  mayBeDiscarded,
+  discardOf,
   NOTED_VERSIONS_MAX,
   noteDiscards,
 } from '../../../src/objects/maintenance/lost/discard-notes.ts';
@@ -21,7 +22,7 @@ const STORED = {
   blobs: ['old'],
   kms: { key: 'old' },
 };
-const SENT = { versionId: 'id', etag: 'tag', size: 5, blobs: ['new'] };
+const SENT = { versionId: 'id', etag: 'tag', size: 5, blobs: ['new'], kms: { key: 'new' } };
 const HELD = { legalHold: 'ON' };
 
 const resend = (fault, stored = {}, sent = {}) =>
@@ -48,6 +49,8 @@ test.each([
   ['partly-lost', HELD, {}],
   ['lost', {}, { etag: 'other' }],
   ['lost', {}, { size: 6 }],
+  ['lost', {}, { kms: undefined }],
+  ['lost', { kms: undefined, customerKey: {} }, {}],
 ])('a version that is %s with %j is neither confirmed nor replaced by %j', async (fault, lock, sent) => {
   await expect(resend(fault, lock, sent)).rejects.toMatchObject({ code: 'shards-unavailable' });
 });
@@ -60,23 +63,22 @@ function metadataAt(clusterVersion, notes = new Map()) {
   return { members: { clusterVersion }, records: () => table };
 }
 
-test('a discard concerns one bucket, and after too many every version of it', async () => {
+const idAt = (timeMs) => composeVersionId(timeMs, Buffer.alloc(16), undefined);
+
+test('a discard concerns one bucket, and after too many only the earlier versions are uncertain', async () => {
   const metadata = metadataAt(6);
-  const discarded = () =>
-    [
-      ['a', 'one'],
-      ['a', 'two'],
-      ['b', 'one'],
-    ].map((it) => mayBeDiscarded(metadata, ...it));
-  await noteDiscards({ metadata, random }, 'a', ['one']);
-  expect(discarded()).toEqual([true, false, false]);
+  const [first, deleted, last, later] = [1, 2, 10_000, 10_001].map(idAt);
+  const answers = (bucket) => [first, deleted, last, later].map((id) => discardOf(metadata, bucket, id));
+  await noteDiscards({ metadata, random }, 'a', [first]);
+  expect(answers('a')).toEqual(['discarded', 'none', 'none', 'none']);
   await noteDiscards(
     { metadata, random },
     'a',
-    Array.from({ length: NOTED_VERSIONS_MAX }, (_, n) => `v${n}`),
+    Array.from({ length: NOTED_VERSIONS_MAX }, (_, n) => idAt(10 + n)),
   );
-  await noteDiscards({ metadata, random }, 'a', ['three']);
-  expect(discarded()).toEqual([true, true, false]);
+  await noteDiscards({ metadata, random }, 'a', [last]);
+  expect(answers('a')).toEqual(['possibly-discarded', 'possibly-discarded', 'discarded', 'none']);
+  expect(answers('b')).toEqual(Array(4).fill('none'));
 });
 
 test('no note is written before cluster version 6', async () => {
@@ -87,5 +89,10 @@ test('no note is written before cluster version 6', async () => {
 
 test('the stored note keeps opening', () => {
   const note = DISCARDS.decode(readFileSync('test/golden/replicas/discards-v1.json'));
-  expect(mayBeDiscarded(metadataAt(6, new Map([['a', note]])), 'a', 'foo')).toBe(true);
+  const answerFor = (id) => discardOf(metadataAt(6, new Map([['a', note]])), 'a', id);
+  expect(['foo', idAt(1), idAt(Date.UTC(2040, 0))].map(answerFor)).toEqual([
+    'discarded',
+    'possibly-discarded',
+    'none',
+  ]);
 });

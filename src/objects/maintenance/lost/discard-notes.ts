@@ -7,9 +7,11 @@
 //   3. Nothing is written below cluster version 6.
 
 import { hash } from 'node:crypto';
+import { isLaterVersion } from '../../../base/core/ids.ts';
 import type { Random } from '../../../base/platform/random.ts';
 import { VERSION_6 } from '../../../contracts/cluster-version.ts';
-import { fields, flag, list, text } from '../../../contracts/stored-fields.ts';
+import type { VersionLoss } from '../../../contracts/replica.ts';
+import { fields, list, text } from '../../../contracts/stored-fields.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
 import { recordKind } from '../../../metadata/records/record-kind.ts';
 
@@ -28,10 +30,12 @@ export const DISCARDS = recordKind({
       id: text,
       /** Hashes of the version ids. */
       versions: list(text),
+      /** The latest version id that was ever noted. */
+      latest: text,
     },
     {
-      /** There were too many, so any version may have been discarded. */
-      overflowed: flag,
+      /** `versions` was full and has begun again, so it may lack any version up to this id. */
+      forgottenUpTo: text,
     },
   ),
   inBackups: true,
@@ -49,8 +53,12 @@ export async function noteDiscards(
   await metadata.records(DISCARDS).change(bucketId, (before) => {
     const id = random.bytes(ID_BYTES).toString('hex');
     const versions = [...new Set([...(before?.versions ?? []), ...versionIds.map(hashOf)])];
-    const isFull = before?.overflowed === true || versions.length > NOTED_VERSIONS_MAX;
-    return isFull ? { v: 1, id, versions: [], overflowed: true } : { v: 1, id, versions };
+    const latest = [before?.latest ?? [], versionIds]
+      .flat()
+      .reduce((one, other) => (isLaterVersion(other, one) ? other : one));
+    return versions.length > NOTED_VERSIONS_MAX
+      ? { v: 1, id, versions: [], latest, forgottenUpTo: latest }
+      : { ...before, v: 1, id, versions, latest };
   });
 }
 
@@ -59,14 +67,15 @@ export function lastDiscardOf(metadata: Pick<Metadata, 'records'>, bucketId: str
   return metadata.records(DISCARDS).get(bucketId)?.id;
 }
 
-/** From the local view. */
-export function mayBeDiscarded(
+/** Why the bucket lacks a version, from the local view. */
+export function discardOf(
   metadata: Pick<Metadata, 'records'>,
   bucketId: string,
   versionId: string,
-): boolean {
-  const note = metadata.records(DISCARDS).get(bucketId);
-  return note !== undefined && (note.overflowed === true || note.versions.includes(hashOf(versionId)));
+): Extract<VersionLoss, 'none' | 'discarded' | 'possibly-discarded'> {
+  const { versions = [], forgottenUpTo } = metadata.records(DISCARDS).get(bucketId) ?? {};
+  if (versions.includes(hashOf(versionId))) return 'discarded';
+  return isLaterVersion(versionId, forgottenUpTo) ? 'none' : 'possibly-discarded';
 }
 
 function hashOf(versionId: string): string {

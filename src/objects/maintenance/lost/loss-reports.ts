@@ -9,7 +9,7 @@ import { lossOf } from '../../commit/lost-version.ts';
 import type { ObjectContext } from '../../object-context.ts';
 import type { ObjectLocator } from '../../object-store.ts';
 import { addressOf, lookUpVersion } from '../../read/find-record.ts';
-import { lastDiscardOf, mayBeDiscarded } from './discard-notes.ts';
+import { discardOf, lastDiscardOf } from './discard-notes.ts';
 
 const DIGEST_LENGTH = 16;
 
@@ -55,7 +55,7 @@ export class LossReports {
       const found = await lookUpVersion(objects, addressOf(object), name);
       if (found?.record.versionId === versionId) return lossOf(objects, found.record);
     }
-    return mayBeDiscarded(metadata, object.bucket.id, versionId) ? 'discarded' : 'none';
+    return discardOf(metadata, object.bucket.id, versionId);
   }
 
   lastDiscardOf(bucketId: string): string | undefined {

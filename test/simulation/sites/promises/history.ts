@@ -1,6 +1,6 @@
 // One random history of two sites: their setup, the requests of clients and operators, faults, and the recovery.
 
-import { SILENCE_AGE_MAX_MS } from '../../../../src/features/replication/loss-doubts.ts';
+import { ANSWER_AGE_MAX_MS, SILENCE_AGE_MAX_MS } from '../../../../src/features/replication/loss-doubts.ts';
 import { SeededChance } from '../../../support/seeded-chance.ts';
 import { Clients } from './clients.ts';
 import { BUCKET, guideRules } from './guide-rule.ts';
@@ -87,8 +87,8 @@ class History {
   #provisional = new Set();
 
   #losses;
-  /** By site: when its last lifecycle scan ended. */
-  #scannedMs = new Map();
+  /** By site: until when its lifecycle rules may rely on an earlier answer, or on an earlier silence. */
+  #cachedUntilMs = new Map();
 
   constructor(world, chance, { reviews, losses }) {
     this.#losses = losses;
@@ -235,7 +235,7 @@ class History {
     if (!this.#expiry.has(site)) return;
     const rows = world.sources.includes(site) ? await world.list(site) : undefined;
     const wire = world.wires.get(world.otherThan(site));
-    const hasOldAnswer = world.clock.nowMs() - this.#scannedMs.get(site) <= SILENCE_AGE_MAX_MS;
+    const hasOldAnswer = world.clock.nowMs() <= this.#cachedUntilMs.get(site);
     const check =
       rows && world.model.watchExpiry(site, world.otherThan(site), rows, wire.isSound && !hasOldAnswer);
     const { lossRate } = wire.link;
@@ -243,7 +243,8 @@ class History {
     const before = world.model.versionsAt(site);
     await world.act(site, 'expiry', () => site.expire());
     wire.link.lossRate = lossRate;
-    this.#scannedMs.set(site, world.clock.nowMs());
+    const untilMs = world.clock.nowMs() + (wire.isSound ? ANSWER_AGE_MAX_MS : SILENCE_AGE_MAX_MS);
+    this.#cachedUntilMs.set(site, Math.max(untilMs, this.#cachedUntilMs.get(site) ?? 0));
     world.log(`${site.name}: lifecycle ${difference(before, world.model.versionsAt(site))}`);
     if (this.#provisional.has(site) && difference(before, world.model.versionsAt(site)) !== '')
       world.model.violate('provisional', `${site.name} ran its lifecycle rule before the acceptance`);
@@ -391,6 +392,13 @@ class History {
     await world.observe();
   }
 
+  async #refillFailed(site) {
+    const rows = (await this.#world.list(site)).filter(({ reason }) => reason === 'OriginNeedsRefill');
+    if (rows.length === 0) return;
+    this.#world.log(`${site.name}: verify --refill --lost`);
+    await this.#world.run(site.replication.refill(rows.map((row) => ({ ...row, bucket: BUCKET }))));
+  }
+
   async #awaitCaughtUp(site) {
     const world = this.#world;
     let retries = 0;
@@ -407,6 +415,7 @@ class History {
       if (isIdle && retries === 2) return;
       if (isIdle) {
         retries += 1;
+        await this.#refillFailed(site);
         await world.run(this.#at([site], 'retry').replication.retry());
       }
       await world.pass(Math.min(2_000 * 2 ** round, 60_000));

@@ -40,9 +40,9 @@ export class LostBytes {
     for (const [write, fault] of this.#faults) if (fault === 'unavailable') this.#faults.delete(write);
   }
 
-  noteDiscard(bucketId, { versionId }) {
+  noteDiscard(bucketId, { versionId }, otherIds) {
     const parts = { metadata: this.#metadata, random: this.#bench.context.random };
-    return versionId && noteDiscards(parts, bucketId, [versionId]);
+    return versionId && noteDiscards(parts, bucketId, [versionId, ...otherIds]);
   }
 
   #count() {

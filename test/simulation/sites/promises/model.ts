@@ -3,7 +3,7 @@
 // Each violation names the promise that it breaks:
 //   own-deletions  A marker of expiry or of a discard stays at its site, and never counts as missing.
 //   expiry         Lifecycle leaves a version alone until the other site has it, or it is listed as excluded.
-//                  A lost or discarded copy does not count, if that site can be asked.
+//                  If that site can be asked, no exclusion excuses a copy that it has lost or discarded.
 //   kept           Replication itself removes no version, and never replaces the last copy with an older one.
 //   caught-up      When nothing waits, the other site has every version with its bytes, locks, tags and ACL.
 //   failback       The same holds for changes that clients made to replicas.
@@ -195,26 +195,33 @@ export class Model {
 
   /** Call before a lifecycle scan at `from`, and the returned function once both sites were observed after it. */
   watchExpiry(from, to, rows, canAsk) {
-    const watched = this.#selected(from, rows).map((version) => ({
+    const selected = this.#selected(from, rows);
+    const watched = this.#selected(from, []).map((version) => ({
       version,
       source: version.copies.get(from),
       wasCurrent: this.currentAt(from, version.key) === version,
     }));
+    const lackOf = (version, source) => {
+      if (canAsk && isLostAt(to, version)) return this.#absence(version, from, to);
+      return selected.includes(version) && this.#unsent(version, source, from, { to, rows });
+    };
     return () => {
       for (const { version, source, wasCurrent } of watched) {
         const isRemoved = version.copies.get(from).seen === undefined;
         const isHidden = wasCurrent && this.currentAt(from, version.key) !== version;
-        const copy = version.copies.get(to);
-        if (!(isRemoved || isHidden) || copy?.isInDoubt) continue;
-        const unsent = this.#compare(version, source, from, { to, rows }).find(
-          ({ site, lack }) => site === from && lack,
-        );
-        const isMissing = isMissingAt(to, version, canAsk);
-        const lack = isMissing ? this.#absence(version, from, to) : unsent?.lack;
+        if (!(isRemoved || isHidden) || version.copies.get(to)?.isInDoubt) continue;
+        const lack = lackOf(version, source);
         if (lack)
           this.violate('expiry', `${from.name} ${isRemoved ? 'removed' : 'hid'} ${version.name}: ${lack}`);
       }
     };
+  }
+
+  #unsent(version, source, from, { to, rows }) {
+    const copy = version.copies.get(to);
+    if (copy === undefined || copy.removedBy === 'replication') return this.#absence(version, from, to);
+    const changes = this.#compare(version, source, from, { to, rows });
+    return changes.find(({ site, lack }) => site === from && lack)?.lack;
   }
 
   /** Call when the status at `from` says that nothing waits or has failed. */
@@ -298,12 +305,9 @@ function hasNoChange(change, from, isLaterThanKnown) {
   return change.value === 'private' && change.site === from && isLaterThanKnown;
 }
 
-/** A replica whose origin has discarded it may have been listed as excluded during the scan. */
-function isMissingAt(site, { copies, origin }, canAsk) {
-  if (!copies.has(site) || copies.get(site).removedBy === 'replication') return true;
-  if (!canAsk) return false;
-  const { seen, removedBy } = copies.get(site);
-  return seen === undefined ? removedBy === 'discard' && origin !== site : site.isUnreadable?.(seen) === true;
+function isLostAt(site, { copies }) {
+  const { seen, removedBy } = copies.get(site) ?? {};
+  return seen === undefined ? removedBy === 'discard' : site.isUnreadable?.(seen) === true;
 }
 
 function isStrongerLock(name, shown, wanted) {

@@ -104,6 +104,16 @@ export class PredastoreSite {
     this.replication = undefined;
   }
 
+  /** Replication must be stopped. */
+  set clusterVersion(clusterVersion) {
+    Object.assign(this.#bench.metadata.members, { clusterVersion });
+  }
+
+  /** What replication has stored in its KV bucket under `key`. */
+  storedValue(key) {
+    return this.#values.stored.get(key)?.payload.toString();
+  }
+
   backUp() {
     return { tables: TABLES.map((table) => [...this.#bench.metadata[table]]), notes: [...this.losses.notes] };
   }
@@ -161,9 +171,9 @@ export class PredastoreSite {
     return record !== undefined && this.losses.faultOf(record) !== undefined;
   }
 
-  /** As `predastore lost discard` for one version. */
-  async discard({ key, id }) {
-    await this.losses.noteDiscard(this.#bucket.id, this.#stored(key, id).entry.record);
+  /** As `predastore lost discard` for one version. The same note names `otherIds`. */
+  async discard({ key, id }, otherIds = []) {
+    await this.losses.noteDiscard(this.#bucket.id, this.#stored(key, id).entry.record, otherIds);
     const blobs = { catchUp: async () => {}, lastRetained: () => undefined };
     const metadata = Object.assign(Object.create(this.#bench.metadata), { blobs });
     const holder = { bucketId: this.#bucket.id, key, snapshots: [], ...this.#stored(key, id).entry };

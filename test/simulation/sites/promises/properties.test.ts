@@ -103,8 +103,6 @@ test('an excluded version gets its later changes, and is listed until the proper
 
 test('an excluded version does not expire while its destination is verified, and is sent again', async () => {
   await start('other-versioned', ['acl']);
-  // Such a store gets a second copy if a reply is lost.
-  world.wires.get(store).link.lossRate = 0;
   await put({ ACL: 'public-read' });
   await world.run(edge.replication.status({ action: 'pause' }));
   store.erase();
@@ -113,7 +111,8 @@ test('an excluded version does not expire while its destination is verified, and
   expect(await expires()).toBe(false);
   await world.run(edge.replication.status({ action: 'resume' }));
   await settle();
-  expect([await expires(), store.look().length]).toEqual([true, 1]);
+  // Such a store gets a second copy if a reply is lost.
+  expect([await expires(), new Set(store.look().map(({ key }) => key))]).toEqual([true, new Set(['k'])]);
 });
 
 test('a version that gets the tag of its rule later is sent at once', async () => {

@@ -2,62 +2,15 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { unfinishedAt } from '../../../../src/features/replication/controls.ts';
-import { isCaughtUp } from '../../../../src/tools/cli/commands/replication.ts';
 import { ReplicationBench } from '../../../support/replication-bench.ts';
 import { SeededChance } from '../../../support/seeded-chance.ts';
 import { ServiceBench } from '../../../support/service-bench.ts';
-import { guideRules } from './guide-rule.ts';
+import { rulesTo, twoSites } from './two-sites.ts';
 import { errorReply, replaceHttp, Wire } from './wire.ts';
-import { World } from './world.ts';
 
 // The bench reads files at its first refusal, which would take a varying amount of simulated time.
 beforeAll(() => new ServiceBench().refusal('HeadBucket', { Bucket: 'absent' }));
 afterAll(replaceHttp());
-
-const WITH_LOCK = { ObjectLockEnabledForBucket: true, ObjectOwnership: 'ObjectWriter' };
-const rulesTo = (name, changes) => {
-  const rules = guideRules(name, { isOld: false });
-  return { ...rules, Rules: rules.Rules.map((rule) => ({ ...rule, ...changes })) };
-};
-
-/** Each function waits in simulated time. `prepare` replaces the creation of the first site's bucket. */
-async function twoSites(kind, prepare) {
-  const world = new World(1, kind, { tracesRequests: false });
-  const [edge, centre] = world.sites;
-  const ask = (site, ...request) => world.run(site.ask(...request));
-  const status = (site, request) => world.run(site.replication.status(request));
-  await (prepare?.((...request) => ask(edge, ...request)) ?? ask(edge, 'CreateBucket', WITH_LOCK));
-  await ask(centre, 'CreateBucket', WITH_LOCK);
-  for (const site of world.sources) {
-    await world.run(site.setRules(rulesTo(world.otherThan(site).name)));
-    world.startReplication(site, 0);
-  }
-  await world.clock.advance(10_000);
-  return {
-    ...{ world, edge, centre, ask, status },
-    put: (site, fields) => ask(site, 'PutObject', { Key: 'k', ...fields }, 'hello'),
-    own: (site, ObjectOwnership) =>
-      ask(site, 'PutBucketOwnershipControls', { OwnershipControls: { Rules: [{ ObjectOwnership }] } }),
-    setRules: async (rules) => {
-      await world.run(edge.setRules(rules));
-      await world.clock.advance(20_000);
-    },
-    reinstall: async (site) => {
-      site.reinstall();
-      await ask(site, 'CreateBucket', WITH_LOCK);
-    },
-    settle: async (site) => {
-      await status(site);
-      await world.clock.advance(30_000);
-      let last = await status(site);
-      // The link loses a request now and then.
-      for (let tries = 0; tries < 5 && last.problem === 'the link is down'; tries += 1)
-        last = await status(site);
-      return isCaughtUp(last);
-    },
-    seenAt: async (site) => (await world.run(site.look())).map(({ key, acl }) => `${key} ${acl}`),
-  };
-}
 
 test('a site that moves while no rule names it is verified', async () => {
   const { world, edge, centre, put, settle, setRules, reinstall, seenAt } = await twoSites('one-way');
@@ -153,9 +106,8 @@ test('a refill finds an object from before versioning at its origin', async () =
   });
   await settle(edge);
   expect(await seenAt(centre)).toEqual(['k private']);
-  // After a lost request, the refill would outlast the wait.
-  world.wires.get(edge).link.lossRate = 0;
   await status(centre, { action: 'verify', refill: { site: 'edge' } });
+  await world.clock.advance(120_000);
   expect([await settle(centre), await seenAt(edge)]).toEqual([true, ['k private']]);
   await world.stop();
 });

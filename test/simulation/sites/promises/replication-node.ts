@@ -21,10 +21,7 @@ import { encodeObject } from '../../../../src/metadata/records/record-codec.ts';
 import { bucketSubject, objectSubject } from '../../../../src/metadata/subjects.ts';
 
 const FEED_DELAY_MS = 250;
-const WITHOUT_RECORDS = {
-  members: { isFinalized: false, clusterVersion: 5 },
-  records: () => ({ read: async () => undefined, change: async () => undefined }),
-};
+const records = () => ({ get: () => undefined, read: async () => undefined, change: async () => undefined });
 
 /** `values` and `lease` outlive the node. `to` is the name and endpoint of the other site. */
 export function startReplicationNode({ bench, values, lease, to, deletionGate, clock, random }) {
@@ -33,7 +30,8 @@ export function startReplicationNode({ bench, values, lease, to, deletionGate, c
   const reader = new VersionReader(metadata.versions);
   const newRequestId = () => bench.requestId();
   const common = { buckets: metadata.buckets, reader, objects, sites, newRequestId, clock, random, logger };
-  const controls = new Controls(values, clock, lease, WITHOUT_RECORDS);
+  const members = { isFinalized: false, clusterVersion: metadata.members.clusterVersion };
+  const controls = new Controls(values, clock, lease, { members, records });
   const doubts = new LossDoubts({ sites, values, controls, clock, logger });
   bench.context.replicationClaims.source = claimsOf({ sites, controls, doubts, clock });
   const report = new StatusReport({ ...common, saved: new SavedCounts(values), metrics });

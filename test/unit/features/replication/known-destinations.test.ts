@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import { KnownDestinations } from '../../../../src/features/replication/known-destinations.ts';
-import { memoryValues } from '../../../support/replication-bench.ts';
+import { memoryValues, ReplicationBench } from '../../../support/replication-bench.ts';
 
 const FIRST = { store: 'predastore', id: 'first-bucket', epoch: 'first' };
 const WITHOUT_EPOCH = { ...FIRST, epoch: undefined };
@@ -14,14 +14,23 @@ const GONE = { store: 'other', refusal: { reason: 'NoSuchBucket' } };
 const site = { name: 'centre', endpoint: 'https://centre.invalid' };
 const placeOf = (id, to = 'photos') => ({ site, bucket: { id }, to });
 const mayStore = () => true;
+const mayStoreLosses = () => true;
 const rulesOf = () => '[]';
 
 /** Each description goes to another leader. */
-async function changesIn(values, descriptions) {
+async function changesIn(values, descriptions, clusterVersion = 6) {
   const changes = [];
   for (const destination of descriptions) {
-    const known = new KnownDestinations({ values, mayStore, rulesOf, places: () => [] });
-    await known.note(placeOf('id-photos'), destination, async () => changes.push('verified'));
+    const known = new KnownDestinations({
+      values,
+      mayStore,
+      mayStoreLosses: () => clusterVersion >= 6,
+      rulesOf,
+      places: () => [],
+    });
+    await known.note(placeOf('id-photos'), destination, async (change) =>
+      changes.push(change === 'losses' ? change : 'verified'),
+    );
   }
   return changes;
 }
@@ -47,10 +56,44 @@ test('the stored value is the golden sample', async () => {
   expect(stored).toEqual([['replication-destinations.98', sample]]);
 });
 
+const DAMAGED = { ...FIRST, losses: '0123456789abcdef', lastDiscard: '9b1d4c07e2a8f653' };
+const payloadsIn = ({ stored }) => [...stored.values()].map(({ payload }) => `${payload}\n`);
+
+test('the stored value with losses is the golden sample', async () => {
+  const values = memoryValues();
+  expect(await changesIn(values, [FIRST, DAMAGED, DAMAGED])).toEqual(['losses']);
+  expect(payloadsIn(values)).toEqual([
+    readFileSync('test/golden/replicas/destinations-losses-v1.json', 'utf8'),
+  ]);
+});
+
+test('before cluster version 6 the value is that of 0.8.0, and finalizing is no recovery', async () => {
+  const [values, released] = [memoryValues(), memoryValues()];
+  expect(await changesIn(values, [FIRST, { ...FIRST, losses: 'some' }, DAMAGED], 5)).toEqual(['verified']);
+  await changesIn(released, [FIRST, { ...FIRST, epoch: `first;${DAMAGED.lastDiscard}` }]);
+  expect(payloadsIn(values)).toEqual(payloadsIn(released));
+  expect(await changesIn(values, [DAMAGED])).toEqual(['losses']);
+});
+
+test('the stored request for a check of losses is the golden sample', async () => {
+  const bench = new ReplicationBench();
+  bench.members.clusterVersion = 6;
+  await bench.controls.verify({ site: 'centre', bucket: 'photos', lossesOnly: true });
+  expect(payloadsIn(bench.values)).toEqual([
+    readFileSync('test/golden/replicas/scopes-losses-v1.json', 'utf8'),
+  ]);
+});
+
 test('before the upgrade is finalized nothing is written, and the leader still notices a change', async () => {
   const [values, changes] = [memoryValues(), []];
   let isFinalized = false;
-  const known = new KnownDestinations({ values, mayStore: () => isFinalized, rulesOf, places: () => [] });
+  const known = new KnownDestinations({
+    values,
+    mayStore: () => isFinalized,
+    mayStoreLosses,
+    rulesOf,
+    places: () => [],
+  });
   const note = (destination) =>
     known.note(placeOf('id-photos'), destination, async () => changes.push('verified'));
   await note(SECOND);
@@ -63,7 +106,7 @@ test('before the upgrade is finalized nothing is written, and the leader still n
 
 /** Returns the number of places that are not kept track of. */
 async function untracked(values, places) {
-  const known = new KnownDestinations({ values, mayStore, rulesOf, places: () => places });
+  const known = new KnownDestinations({ values, mayStore, mayStoreLosses, rulesOf, places: () => places });
   for (const place of places) await known.note(place, FIRST, undefined);
   return (await Promise.all(places.map((place) => known.doubtAbout(place, FIRST)))).filter(Boolean).length;
 }
