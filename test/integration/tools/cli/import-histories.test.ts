@@ -51,6 +51,7 @@ let folder;
 let stores;
 let source;
 let metadata;
+let objectStore;
 let sessions;
 /** What the nodes find: the fault of each unreadable write, and whether they have counted those. */
 let damage;
@@ -63,7 +64,7 @@ beforeEach(async () => {
   fixture = new BusFixture(nats.urls);
   const stored = new ObjectBench();
   const { objects, multipart } = stored;
-  [metadata, sessions] = [stored.metadata, { metadataEpoch: '' }];
+  [metadata, objectStore, sessions] = [stored.metadata, objects, { metadataEpoch: '' }];
   const buckets = createBucketStore({ metadata, clock: systemClock, random: systemRandom });
   damage = { faults: new Map(), isCounted: true, reports: undefined };
   stored.context.recordProbe = { faultOf: async ({ blobs }) => damage.faults.get(blobs[0].write) };
@@ -376,6 +377,12 @@ describe.each([
       expect(await again(...state)).toMatchObject({ code: 0, Copied: 0 });
     },
   );
+
+  test('a run gives up no partly readable copy if it cannot write the new one', async () => {
+    damageAll('partly-lost');
+    jest.spyOn(objectStore, 'put').mockRejectedValue(new S3Error('InvalidRequest'));
+    expect([await again(), unreadable().length]).toMatchObject([{ code: 1 }, count]);
+  });
 
   test('the last run finds a loss that the nodes have not counted', async () => {
     damageAll('lost');

@@ -39,9 +39,7 @@ export async function copyVersion(
 ): Promise<Outcome> {
   const { journal } = parts;
   const state = await stateOf(journal, target, version, local);
-  const hiding = parts.overwrites ? hidingVersion(version, state, local) : undefined;
-  // An imported version that the source has deleted since is a matter for --delete.
-  const goesOnTop = hiding !== undefined && !isImported(journal, target, hiding);
+  const hiding = versionToCover(parts, target, version, { state, local });
   const note = (id: string, localEtag: string, dropsChecksum = false): Promise<void> => {
     const { key, etag, timeMs } = version;
     return journal.noteVersion(target.bucket, key, nameOf(version, id), {
@@ -52,19 +50,24 @@ export async function copyVersion(
       dropsChecksum,
     });
   };
-  if (state.here !== undefined && state.isCopied && !goesOnTop && !(await parts.losses.isLost(state.here))) {
+  const isInPlace = state.isCopied && hiding === undefined;
+  if (state.here !== undefined && isInPlace && !(await parts.losses.isLost(state.here))) {
     const dropsChecksum = hasDroppedChecksum(state);
     await note(state.id, state.here.etag, dropsChecksum);
     return { kind: 'unchanged', versionId: state.here.versionId, dropsChecksum };
   }
-  const place = goesOnTop ? placeAbove(hiding, version) : { id: state.id, timeMs: version.timeMs };
-  const replaced = version.versionId === NULL_VERSION ? state.here : undefined;
+  const place = hiding === undefined ? { id: state.id, timeMs: version.timeMs } : placeAbove(hiding, version);
+  const replaced = isInPlace ? undefined : nullVersionOf(version, state);
   if (replaced !== undefined && !mayReplace(parts, target, version, replaced)) throw changedHere();
   const outcome = await write(parts, target, version, { ...place, replacesNull: replaced !== undefined });
   await (outcome.kind === 'copied'
     ? note(place.id, outcome.localEtag, outcome.dropsChecksum)
     : note(place.id, ''));
   return outcome;
+}
+
+function nullVersionOf({ versionId }: SourceVersion, { here }: State): Local | undefined {
+  return versionId === NULL_VERSION ? here : undefined;
 }
 
 /** What `copyVersion` would do, if anything. Like that, it notes that the source still lists the version. */
@@ -77,8 +80,7 @@ export async function planVersion(
   const { journal } = parts;
   const state = await stateOf(journal, target, version, local);
   const { id, here } = state;
-  const hiding = parts.overwrites ? hidingVersion(version, state, local) : undefined;
-  const isSettled = state.isCopied && (hiding === undefined || isImported(journal, target, hiding));
+  const isSettled = state.isCopied && versionToCover(parts, target, version, { state, local }) === undefined;
   let plan: Plan = 'copy';
   if (here !== undefined && version.versionId === NULL_VERSION)
     plan = mayReplace(parts, target, version, here) ? 'replace' : 'keep';
@@ -150,6 +152,17 @@ function hasDroppedChecksum({ known }: State): boolean {
 /** The name by which clients know the version here. */
 function nameOf({ versionId }: SourceVersion, id: string): string {
   return versionId === NULL_VERSION ? NULL_VERSION : id;
+}
+
+/** An imported version that the source has deleted since is a matter for --delete. */
+function versionToCover(
+  { journal, overwrites }: PlanParts,
+  target: Pick<Target, 'bucket'>,
+  version: SourceVersion,
+  { state, local }: { readonly state: State; readonly local: LocalKey },
+): Local | undefined {
+  const hiding = overwrites ? hidingVersion(version, state, local) : undefined;
+  return hiding !== undefined && isImported(journal, target, hiding) ? undefined : hiding;
 }
 
 /** The version here that stays current although `version` is current at the source. */
