@@ -52,12 +52,15 @@ const FAULTS = ['lost', 'lost', 'partly-lost', 'unavailable'];
 /** After so many rounds of waiting, the operator discards what has not come back. */
 const ROUNDS_BEFORE_DISCARD = 6;
 
-/** Resolves with the violations and the log. With `acceptsAtOnce`, no recovery stays provisional. */
+/**
+ * Resolves with the violations and the log. With `acceptsAtOnce`, no recovery stays provisional, and
+ * the sites neither ask for losses nor note discards.
+ */
 export async function runHistory(seed, options) {
   const chance = new SeededChance(`history ${seed}`);
   const kind = chance.pick(KINDS);
   const unimplemented = options.acceptsAtOnce ? [] : new SeededChance(`store ${seed}`).pick(UNIMPLEMENTED);
-  const world = new World(seed, kind, { ...options, unimplemented });
+  const world = new World(seed, kind, { ...options, unimplemented, hidesLosses: options.acceptsAtOnce });
   try {
     const reviews = options.acceptsAtOnce ? undefined : new SeededChance(`reviews ${seed}`);
     const losses = options.acceptsAtOnce ? undefined : new SeededChance(`losses ${seed}`);
@@ -237,9 +240,15 @@ class History {
     const wire = world.wires.get(world.otherThan(site));
     const hasOldAnswer = world.clock.nowMs() <= this.#cachedUntilMs.get(site);
     const check =
-      rows && world.model.watchExpiry(site, world.otherThan(site), rows, wire.isSound && !hasOldAnswer);
+      rows &&
+      world.model.watchExpiry(
+        site,
+        world.otherThan(site),
+        rows,
+        wire.isSound && !hasOldAnswer && !world.model.hidesDiscards,
+      );
     const { lossRate } = wire.link;
-    wire.link.lossRate = 0;
+    if (!world.model.hidesDiscards) wire.link.lossRate = 0;
     const before = world.model.versionsAt(site);
     await world.act(site, 'expiry', () => site.expire());
     wire.link.lossRate = lossRate;
@@ -291,7 +300,10 @@ class History {
     const copy = version.copies.get(site);
     if (copy?.seen === undefined) return;
     const lost = [{ bucket: BUCKET, key: version.key, version_id: copy.seen.id }];
-    await this.#world.run(this.#at([site], 'verify --refill --lost').replication.refill(lost));
+    const { retried } = await this.#world.run(
+      this.#at([site], 'verify --refill --lost').replication.refill(lost),
+    );
+    copy.isRequested = retried > 0;
     await this.#world.observe();
   }
 
@@ -415,7 +427,7 @@ class History {
       if (isIdle && retries === 2) return;
       if (isIdle) {
         retries += 1;
-        await this.#refillFailed(site);
+        if (!world.model.hidesDiscards) await this.#refillFailed(site);
         await world.run(this.#at([site], 'retry').replication.retry());
       }
       await world.pass(Math.min(2_000 * 2 ** round, 60_000));

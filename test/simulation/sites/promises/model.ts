@@ -45,6 +45,8 @@ class Copy {
   isInDoubt = false;
   /** `seen` as of the backup from which the version was restored. */
   restored;
+  /** The other site has discarded the version, and an operator has asked this one to send it back. */
+  isRequested = false;
 }
 
 export class Model {
@@ -52,6 +54,8 @@ export class Model {
   /** The sites at which ACLs are disabled, and those at which they ever were. */
   withoutAcls = new Set();
   onceWithoutAcls = new Set();
+  /** As in release 0.8.0, only an operator can tell a site about a discard at the other one. */
+  hidesDiscards = false;
   #clock;
   #log;
   /** By ETag, or by the id of a marker. */
@@ -128,6 +132,7 @@ export class Model {
     const copy = version.copies.get(site);
     const before = copy.seen;
     Object.assign(copy, { seen: entry, removedBy: undefined });
+    for (const other of version.copies.values()) if (other !== copy) other.isRequested = false;
     if (version.maker !== 'client' && version.origin !== site)
       this.violate('own-deletions', `${version.name} of ${version.maker} was sent to ${site.name}`);
     if (!version.isMarker) this.#checkProtection(site, version, cause === 'replication' ? before : entry);
@@ -231,8 +236,13 @@ export class Model {
       const report = (lack, promise = 'caught-up') =>
         lack && this.violate(promise, `${from.name} is caught up with ${version.name}: ${lack}`);
       if (copy?.seen !== undefined) await this.#checkCopy(version, from, { to, rows }, report);
-      else if (!OWN_CAUSES.has(copy?.removedBy)) report(this.#absence(version, from, to));
+      else if (!this.#mayStayAway(version, from, copy?.removedBy)) report(this.#absence(version, from, to));
     }
+  }
+
+  #mayStayAway(version, from, cause) {
+    if (version.copies.get(from).isRequested) return false;
+    return OWN_CAUSES.has(cause) || (cause === 'discard' && this.hidesDiscards);
   }
 
   async #checkCopy(version, from, { to, rows }, report) {

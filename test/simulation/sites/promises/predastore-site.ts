@@ -33,6 +33,8 @@ export class PredastoreSite {
   replication;
   recovery;
   losses;
+  /** The site notes no discard, and its lifecycle rules ask for no losses. */
+  hidesLosses = false;
   #clock;
   #random;
   #bench;
@@ -96,7 +98,13 @@ export class PredastoreSite {
       hold: async (position) => Boolean((this.#position = position)),
     };
     const parts = { bench: this.#bench, values: this.#values, clock: this.#clock, random: this.#random };
-    this.replication = startReplicationNode({ ...parts, lease, to, deletionGate: this.recovery.gate });
+    this.replication = startReplicationNode({
+      hidesLosses: this.hidesLosses,
+      ...parts,
+      lease,
+      to,
+      deletionGate: this.recovery.gate,
+    });
   }
 
   async stopReplication() {
@@ -173,7 +181,8 @@ export class PredastoreSite {
 
   /** As `predastore lost discard` for one version. The same note names `otherIds`. */
   async discard({ key, id }, otherIds = []) {
-    await this.losses.noteDiscard(this.#bucket.id, this.#stored(key, id).entry.record, otherIds);
+    if (!this.hidesLosses)
+      await this.losses.noteDiscard(this.#bucket.id, this.#stored(key, id).entry.record, otherIds);
     const blobs = { catchUp: async () => {}, lastRetained: () => undefined };
     const metadata = Object.assign(Object.create(this.#bench.metadata), { blobs });
     const holder = { bucketId: this.#bucket.id, key, snapshots: [], ...this.#stored(key, id).entry };

@@ -12,7 +12,7 @@ import { replaceHttp } from './wire.ts';
 const count = Number(process.env['SITE_HISTORIES'] ?? 40);
 const first = Number(process.env['SITE_FIRST_SEED'] ?? 0);
 const only = process.env['FAULTS_SEED'];
-/** In these, the operator accepts each recovery at once. */
+/** These run as when they were found. A later event or request would change their timing, and so their situation. */
 const RARE_SEEDS = [
   10377, // A discard after a restore meets an object from before versioning.
   20206, // A shortened retention ends before it reaches another store.

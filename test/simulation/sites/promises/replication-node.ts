@@ -21,10 +21,11 @@ import { encodeObject } from '../../../../src/metadata/records/record-codec.ts';
 import { bucketSubject, objectSubject } from '../../../../src/metadata/subjects.ts';
 
 const FEED_DELAY_MS = 250;
+const NO_DOUBTS = { of: async () => new Set(), answers: 0 };
 const records = () => ({ get: () => undefined, read: async () => undefined, change: async () => undefined });
 
 /** `values` and `lease` outlive the node. `to` is the name and endpoint of the other site. */
-export function startReplicationNode({ bench, values, lease, to, deletionGate, clock, random }) {
+export function startReplicationNode({ hidesLosses, bench, values, lease, to, deletionGate, clock, random }) {
   const { objects, metadata } = bench;
   const sites = sitesOf(to, clock);
   const reader = new VersionReader(metadata.versions);
@@ -32,7 +33,7 @@ export function startReplicationNode({ bench, values, lease, to, deletionGate, c
   const common = { buckets: metadata.buckets, reader, objects, sites, newRequestId, clock, random, logger };
   const members = { isFinalized: false, clusterVersion: metadata.members.clusterVersion };
   const controls = new Controls(values, clock, lease, { members, records });
-  const doubts = new LossDoubts({ sites, values, controls, clock, logger });
+  const doubts = hidesLosses ? NO_DOUBTS : new LossDoubts({ sites, values, controls, clock, logger });
   bench.context.replicationClaims.source = claimsOf({ sites, controls, doubts, clock });
   const report = new StatusReport({ ...common, saved: new SavedCounts(values), metrics });
   const replicator = new Replicator({

@@ -23,7 +23,7 @@ export class World {
   unreviewed = new Set();
 
   /** `kind`: `one-way`, `two-way`, `other-versioned` or `other-unversioned`. */
-  constructor(seed, kind, { tracesRequests, unimplemented = [] }) {
+  constructor(seed, kind, { tracesRequests, unimplemented = [], hidesLosses = false }) {
     const { clock } = this;
     const chance = new SeededChance(`world ${seed}`);
     const edge = new PredastoreSite('edge', clock, chance.fork('edge'));
@@ -35,6 +35,8 @@ export class World {
     this.sites = [edge, second];
     /** The sites with clients, those with a replication rule, and those that a rule names. */
     this.predastores = this.sites.filter((site) => !site.ordersByArrival);
+    this.model.hidesDiscards = hidesLosses;
+    for (const site of this.predastores) site.hidesLosses = hidesLosses;
     this.sources = kind === 'two-way' ? this.sites : [edge];
     this.destinations = this.sources.map((site) => this.otherThan(site));
     for (const site of this.sites) {
