@@ -34,8 +34,11 @@ async function askFor({ remote, key, record, copy }: AddressedVersion): Promise<
   throw new PredastoreError('shards-unavailable', `${remote.siteName} does not say whether it can read it`);
 }
 
-/** A HEAD shows a discard too, but none is sent to the origin of a replica. */
-function isWorthAsking({ destination, record, isLossCheck, isRefill }: AddressedVersion): boolean {
-  if (isLossCheck === true || isRefill === true || destination.losses !== NO_LOSSES) return true;
+/**
+ * An operator may list a version for a refill before the nodes have counted it. A HEAD shows a discard too,
+ * but none is sent to the origin of a replica.
+ */
+function isWorthAsking({ destination, record, isLossCheck, copy }: AddressedVersion): boolean {
+  if (isLossCheck === true || copy?.refill !== undefined || destination.losses !== NO_LOSSES) return true;
   return destination.lastDiscard !== undefined && record.replication === 'REPLICA';
 }
