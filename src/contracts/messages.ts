@@ -16,6 +16,9 @@ import {
   type Shape,
 } from './shape.ts';
 
+/** Marks a stored reply to a completion that replaces a PutObject. The caller's upload may still be open. */
+export const REPLAYED_HEADER = 'X-Predastore-Replayed';
+
 export interface Message<T> {
   /** Its name in schemas/. */
   readonly id: string;
@@ -33,6 +36,20 @@ function message<M extends Members>(
   return { id, typeName, about, shape: object(members) };
 }
 
+const digestAlgorithm = oneOf(DIGEST_ALGORITHMS, 'Algorithm.');
+const claims = list(
+  DIGEST_ALGORITHMS.length,
+  object({
+    algorithm: digestAlgorithm,
+    digest: text(128, 'Base64.'),
+    signedPayload: flag(
+      'The SHA-256 that a signature covers: a mismatch is XAmzContentSHA256Mismatch.',
+    ).optional(),
+    ofChecksum: flag('The digest is an `x-amz-checksum-*` value, not `Content-MD5`.').optional(),
+  }),
+  'Digests of the body, which the receiver verifies.',
+).optional();
+
 export const acceptHeader = message(
   'accept-header.v1',
   'AcceptHeader',
@@ -47,6 +64,7 @@ export const acceptHeader = message(
     confirm: flag(
       'The caller answers messages with `S3-Stream: confirm`, by which the node paces inline bodies.',
     ).optional(),
+    checksum: flag('The node sends the CRC32C of a raw or streamed body. Release 0.8.0 does not.').optional(),
     local: text(64, 'Obsolete and ignored.').optional(),
     quic: text(64, 'Obsolete and ignored.', '^[0-9a-f]{64}$').optional(),
   },
@@ -76,6 +94,12 @@ export const bodyHeader = message(
     ack: text(512, '`stream`: base subject of the node.').optional(),
     chunk: integer([1024, 1_048_576], '`stream`: maximum bytes per chunk.').optional(),
     window: integer([1, 64], '`stream`: maximum unacknowledged chunks.').optional(),
+    announced: list(
+      DIGEST_ALGORITHMS.length,
+      digestAlgorithm,
+      '`stream`: algorithms of the digests that will be claimed at the end.',
+    ).optional(),
+    claims,
     token: text(64, '`local`: obsolete.').optional(),
     quic: obsoleteTicket,
   },
@@ -199,20 +223,6 @@ export const objectEvent = message(
     ),
   },
 );
-
-const digestAlgorithm = oneOf(DIGEST_ALGORITHMS, 'Algorithm.');
-const claims = list(
-  DIGEST_ALGORITHMS.length,
-  object({
-    algorithm: digestAlgorithm,
-    digest: text(128, 'Base64.'),
-    signedPayload: flag(
-      'The SHA-256 that a signature covers: a mismatch is XAmzContentSHA256Mismatch.',
-    ).optional(),
-    ofChecksum: flag('The digest is an `x-amz-checksum-*` value, not `Content-MD5`.').optional(),
-  }),
-  'Digests of the body, checked before anything is stored.',
-).optional();
 
 export const sendHeader = message(
   'send-header.v1',

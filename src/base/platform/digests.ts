@@ -124,6 +124,10 @@ async function newWasmDigest(algorithm: WasmAlgorithm): Promise<Digest> {
   return new WasmDigest(algorithm, hasher);
 }
 
+export function createCrc32c(): Digest {
+  return new RunningCrc((bytes, state) => crc32c(bytes, state));
+}
+
 /** Starts a digest. Those in wasm may have to wait for an instance, hence the promise. */
 export async function createDigest(algorithm: DigestAlgorithm): Promise<Digest> {
   switch (algorithm) {
@@ -135,7 +139,7 @@ export async function createDigest(algorithm: DigestAlgorithm): Promise<Digest> 
     case 'crc32':
       return new RunningCrc((bytes, state) => crc32(bytes, state));
     case 'crc32c':
-      return new RunningCrc((bytes, state) => crc32c(bytes, state));
+      return createCrc32c();
     case 'crc64nvme':
       return nativeCore === null ? newWasmDigest(algorithm) : new NativeCrc64(nativeCore);
     case 'xxhash64':

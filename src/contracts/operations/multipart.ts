@@ -1,6 +1,7 @@
 // Declares the multipart upload operations.
 
 import { OBJECT_SIZE_HEADER } from '../access-log.ts';
+import { REPLAYED_HEADER } from '../messages.ts';
 import { operation } from '../declaration.ts';
 import {
   usedContext,
@@ -208,7 +209,7 @@ export const completeMultipartUpload = operation('CompleteMultipartUpload', {
   aliases: ['s3.multipart.complete'],
   http: 'POST object?uploadId',
   action: 's3:PutObject',
-  replyHeaders: [OBJECT_SIZE_HEADER],
+  replyHeaders: [OBJECT_SIZE_HEADER, REPLAYED_HEADER],
   errors: [
     ...WRITE_ERRORS,
     'BadDigest',
@@ -239,6 +240,11 @@ export const completeMultipartUpload = operation('CompleteMultipartUpload', {
     FullObjectMD5: flag(
       'The node reads all parts once, and the object gets their MD5 as its ETag and has no part numbers, as after PutObject. Ignored with SSE-C and SSE-KMS.',
     ).optional(),
+    PutObjectParameters: text(
+      [2, 262_144],
+      'For an upload that replaces one PutObject: the parameters of that request, as JSON. The idempotency key then counts as its key. Needs PutObjectSHA256 and MpuObjectSize.',
+    ).optional(),
+    PutObjectSHA256: text(44, 'With PutObjectParameters: the SHA-256 of the whole body, base64.').optional(),
     IfMatch: ifMatch,
     IfNoneMatch: ifNoneMatch,
     ...customerKey,

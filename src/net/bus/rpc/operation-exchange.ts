@@ -30,6 +30,7 @@ import { supervise } from '../../../base/platform/task.ts';
 import { BodyReceiver } from '../body/body-receiver.ts';
 import { BodySender } from '../body/body-sender.ts';
 import { isImportedReply } from '../body/body-stream.ts';
+import { crc32cClaimOf, withCrc32c } from '../body/body-checksum.ts';
 import type { SendPath } from '../body/send-path.ts';
 import { UNPACED_BYTES_MAX } from '../body/send-paths.ts';
 import { ImportedUpload } from '../body/imported-upload.ts';
@@ -44,10 +45,12 @@ import {
   readContext,
   requiresEndpoint,
   singleHeader,
+  wireClaims,
   type HeaderMap,
 } from './envelope.ts';
 import type { AcceptHeader, BodyHeader, GrantHeader } from '../../../contracts/messages.ts';
 import { addressIn, ownerOf } from '../logins/login-subjects.ts';
+import { refuseIgnoredHeaders } from './ignored-headers.ts';
 import { LazyBytes } from '../body/lazy-bytes.ts';
 import { statusOf, type CallContext, type OperationCall, type OperationReply } from './operation.ts';
 import {
@@ -224,6 +227,7 @@ export class OperationExchange {
     const parameters = withoutAbsent(document, operations[name].request);
     const problem = this.#operation.validate(parameters);
     if (problem !== undefined) throw new S3Error('ValidationError', problem);
+    refuseIgnoredHeaders(this.#headers, operations[name], parameters);
     const body = takesBody && request.parameters !== undefined ? sent : undefined;
     if (body !== undefined) checkLength(parameters['ContentLength'], body.lengthBytes, request.body.kind);
     if (this.#login !== undefined) {
@@ -349,6 +353,7 @@ export class OperationExchange {
 
   #replyInline(result: string, headers: MsgHdrs, bytes: Buffer): void {
     const header: BodyHeader = { v: PROTOCOL_VERSION, kind: 'inline', length: bytes.length };
+    if (this.#accept.checksum === true) header.claims = wireClaims([crc32cClaimOf(bytes)]);
     headers.append(HEADER.body, headerJson(header));
     headers.append(HEADER.result, asciiJson(result));
     this.#respond(bytes, headers);
@@ -410,7 +415,8 @@ export class OperationExchange {
       const link = await this.#parts.bulk.get();
       window = link.offering.take(this.#context.accountId, link.shape);
       const options = { shape: window.shape, login: this.#login, isPaced: this.#accept.node === true, path };
-      sender = new BodySender(link, body, 'receiver', options);
+      const checked = this.#accept.checksum === true && result !== '' ? withCrc32c(body) : undefined;
+      sender = new BodySender(link, checked ?? body, 'receiver', options);
       const header: BodyHeader = {
         v: PROTOCOL_VERSION,
         kind: 'stream',
@@ -418,6 +424,7 @@ export class OperationExchange {
         ack: sender.ack,
         chunk: window.shape.chunkBytes,
         window: window.shape.windowChunks,
+        ...(checked && { announced: [...checked.announced] }),
       };
       headers.append(HEADER.body, headerJson(header));
     } catch (error) {

@@ -184,13 +184,14 @@ function takeInlineBody(parameters: Record<string, unknown>): RequestBody {
 /** Parses the reply formats that the caller supports. An absent header means plain JSON only. */
 export function readAccept(text: string | undefined): AcceptHeader {
   if (text === undefined || text === '') return PLAIN;
-  const { v, stream, alive, node, confirm } = parseVersioned(text, HEADER.accept);
+  const { v, stream, alive, node, confirm, checksum } = parseVersioned(text, HEADER.accept);
   return {
     v: Number(v),
     stream: stream === true,
     ...(typeof alive === 'number' && alive > 0 ? { alive } : {}),
     ...(node === true ? { node } : {}),
     ...(confirm === true ? { confirm } : {}),
+    ...(checksum === true ? { checksum } : {}),
   };
 }
 

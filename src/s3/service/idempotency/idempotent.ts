@@ -27,6 +27,13 @@ import type { IncomingBody } from '../../../base/core/body.ts';
 import type { IdempotencyStore } from './idempotency-store.ts';
 import type { DoneRecord } from './idempotency-record.ts';
 import type { Claim } from './claim.ts';
+import {
+  asAnswerOfPut,
+  asReplayedCompletion,
+  replacedPutOf,
+  type KeyedCall,
+  type ReplacedPut,
+} from './replaced-put.ts';
 
 export interface IdempotencyStores {
   readonly keys: IdempotencyStore;
@@ -54,12 +61,11 @@ function idempotent(
   withdrawsAccess: boolean,
 ): OperationHandler {
   return async (call) => {
-    const { accountId, sessionToken } = call.context;
-    // SDKs add a token by themselves, and the operation refuses an anonymous caller with its own error.
-    const token =
-      accountId === undefined ? undefined : (call.parameters['ClientToken'] as string | undefined);
+    const { sessionToken } = call.context;
+    const token = tokenOf(call);
     const idempotencyKey = token ?? call.context.idempotencyKey;
     const store = token === undefined ? stores.keys : stores.tokens();
+    const put = replacedPutOf(call);
     if (idempotencyKey === undefined || store === undefined) return handler(call);
     requireUsable(call.context, idempotencyKey);
     // This also refuses a session that has ended.
@@ -67,7 +73,10 @@ function idempotent(
       sessionToken === undefined
         ? undefined
         : await sessions.identityOf(sessionToken, call.context.origin?.heldMs);
-    const [scope, print] = [scopeOf(call, idempotencyKey, identity?.session), fingerprintOfCall(call)];
+    const [scope, print] = [
+      scopeOf(put ?? call, idempotencyKey, identity?.session),
+      fingerprintOfCall(put ?? call),
+    ];
     const standing = await store.enter(scope, print).catch((error: unknown) => {
       if (withdrawsAccess && errorCodeOf(error) === 'overloaded') return store.find(scope, print);
       const isOfToken =
@@ -75,8 +84,14 @@ function idempotent(
       throw isOfToken ? new S3Error('IdempotencyParameterMismatch') : error;
     });
     if (standing === undefined) return handler(call);
-    return standing.kind === 'done' ? replay(standing.record, call) : perform(handler, call, standing.claim);
+    if (standing.kind !== 'done') return perform(handler, call, standing.claim, put);
+    return replay(standing.record, call, put);
   };
+}
+
+/** SDKs add a token by themselves, and the operation refuses an anonymous caller with its own error. */
+function tokenOf({ context, parameters }: OperationCall): string | undefined {
+  return context.accountId === undefined ? undefined : (parameters['ClientToken'] as string | undefined);
 }
 
 function requireUsable({ accountId }: CallContext, key: string): void {
@@ -91,6 +106,7 @@ async function perform(
   handler: OperationHandler,
   call: OperationCall,
   claim: Claim,
+  put: ReplacedPut | undefined,
 ): Promise<OperationReply> {
   const hashed = call.body === undefined ? undefined : hashedBody(call.body);
   let reply: OperationReply;
@@ -100,7 +116,8 @@ async function perform(
     await claim.release();
     throw error;
   }
-  await claim.settle(answerOf(reply), hashed?.sha256());
+  const answer = answerOf(reply);
+  await claim.settle(put === undefined ? answer : asAnswerOfPut(answer), put?.sha256 ?? hashed?.sha256());
   return reply;
 }
 
@@ -123,27 +140,30 @@ function answerOf({ result, headers }: OperationReply): Pick<OperationReply, 're
   return headers === undefined ? { result } : { result, headers };
 }
 
-async function replay(record: DoneRecord, call: OperationCall): Promise<OperationReply> {
-  if (record.bodySha256 !== undefined && call.body !== undefined) {
-    if ((await sha256Of(call.body)) !== record.bodySha256) throw new S3Error('IdempotentParameterMismatch');
+async function replay(
+  record: DoneRecord,
+  call: OperationCall,
+  put: ReplacedPut | undefined,
+): Promise<OperationReply> {
+  if (record.bodySha256 !== undefined) {
+    const sha256 = put?.sha256 ?? (call.body && (await sha256Of(call.body)));
+    if (sha256 !== undefined && sha256 !== record.bodySha256)
+      throw new S3Error('IdempotentParameterMismatch');
   }
-  if (record.answer !== undefined) return record.answer;
+  const { answer } = record;
+  if (answer !== undefined) return put === undefined ? answer : asReplayedCompletion(answer, call);
   throw invalidRequest('The request already succeeded, but its reply was too large to store.');
 }
 
 /** The key of the stored reply. It has a fixed length, is safe in a subject, and is private to the caller. */
-function scopeOf(
-  { operation, context }: OperationCall,
-  key: string,
-  session: SessionClaims | undefined,
-): string {
+function scopeOf({ operation, context }: KeyedCall, key: string, session: SessionClaims | undefined): string {
   const limits = session === undefined ? [] : [session.role ?? session.key];
   const parts = [context.accountId, context.principalArn ?? '', operation, key, ...limits];
   return createHash('sha256').update(JSON.stringify(parts)).digest('hex');
 }
 
 /** Parameters in canonical order, and the length of the body. */
-function fingerprintOfCall({ parameters, body }: OperationCall): string {
+function fingerprintOfCall({ parameters, body }: KeyedCall): string {
   const text = JSON.stringify([canonical(parameters), body?.lengthBytes ?? 0]);
   return createHash('sha256').update(text).digest('base64');
 }

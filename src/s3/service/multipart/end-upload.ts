@@ -88,12 +88,15 @@ function partChecksum(part: ListedPart): CompletedPart['checksum'] {
   }
 }
 
-function describe(record: ObjectRecord, { Bucket, Key }: Request): ReplyOf<'CompleteMultipartUpload'> {
+/** The members of a completion's reply that say where the object is. */
+export function placeOf({ Bucket, Key }: Request): Record<'Location' | 'Bucket' | 'Key', string> {
   const path = [Bucket, ...Key.split('/')].map(encodeURIComponent).join('/');
+  return { Location: `/${path}`, Bucket, Key };
+}
+
+function describe(record: ObjectRecord, request: Request): ReplyOf<'CompleteMultipartUpload'> {
   return {
-    Location: `/${path}`,
-    Bucket,
-    Key,
+    ...placeOf(request),
     ETag: quoted(record.etag),
     ...typedChecksumsOf(record),
     ...encryptionOf(record, {}),
