@@ -34,6 +34,8 @@ export const MEMBERS_WITHOUT_ROW = {
   ReplicaChecksum: 'tested with replica headers',
   ReplicaETag: 'tested with replica headers',
   ReplicaKmsKeyID: 'the other site receives it as SSEKMSKeyId',
+  ReplicaLosses: 'a flag',
+  ReplicaLossOf: 'a key of the same bucket, which needs a permission (replication-authority.test.ts)',
   ReplicaModifications: 'a flag',
   ReplicaModified: 'tested with replica headers',
   ReplicaSources: 'tested with replica headers',
