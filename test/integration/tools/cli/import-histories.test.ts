@@ -360,7 +360,9 @@ describe.each([
     addBucket({ chance: () => versioning === true });
     source.write('bucket-0', 'map', 'bbbb', 'text/x-a');
     await again();
-    source.buckets.get('bucket-0').isVersioned = versioning !== false;
+    const bucket = source.buckets.get('bucket-0');
+    bucket.isVersioned = versioning !== false;
+    if (versioning === 'later') for (const [version] of bucket.objects.values()) version.id = 'null';
     expect(await again()).toMatchObject({ code: 0 });
     count = writes().length;
   });
