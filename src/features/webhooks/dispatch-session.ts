@@ -9,8 +9,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { StreamAdmin, type StreamState } from '../../net/bus/jetstream/stream-admin.ts';
 import { StreamTail, type TailBatch, type TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
-import { sumOf } from '../../base/core/amounts.ts';
 import { messageOf } from '../../base/core/errors.ts';
+import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import { Barrier } from '../../metadata/log/barrier.ts';
 import { Task } from '../../base/platform/task.ts';
 import { enforceLimits } from './backlog-limits.ts';
@@ -29,6 +29,7 @@ export interface SessionParts extends Omit<SenderParts, 'onMissingEvent' | 'purg
   readonly table: Pick<WebhookTable, 'get' | 'list' | 'catchUp'>;
   readonly statuses: StatusStore;
   readonly lost: Pick<LostEvents, 'add'>;
+  readonly members: { readonly clusterVersion: number };
   /** The limit of each webhook's backlog. */
   readonly eventsMax: number;
   /** The limit of all backlogs together. The size of the stream may lower it. */
@@ -57,6 +58,9 @@ export class DispatchSession {
     const { backlog, connection, clock, random, logger, metrics } = this.#parts;
     await backlog.ensure();
     const admin = await StreamAdmin.open(connection);
+    this.#stream = await admin.state(BACKLOG_STREAM);
+    if (this.#stream === undefined) return;
+    await this.#countLostBacklogs(this.#stream);
     const tail = new StreamTail({
       connection,
       admin,
@@ -91,25 +95,36 @@ export class DispatchSession {
     }).run();
     await Promise.all([stopping, following]);
     metrics.setBacklogs([]);
-    if (!signal.aborted) await this.#countIfDeleted(admin);
+    // If the stream was deleted, the next session needs the last sizes of the backlogs.
+    for (const sender of signal.aborted ? [] : this.#senders.values()) await this.#save(sender);
   }
 
   /** Refuses a stream that was deleted or replaced, because it reuses the sequences. */
   #accept(state: StreamState | undefined, position: TailPosition): TailPosition | undefined {
-    this.#stream ??= state;
     return state !== undefined && state.created === this.#stream?.created ? position : undefined;
   }
 
-  /** Only the queues know what a deleted stream had, so they are counted before the session is given up. */
-  async #countIfDeleted(admin: StreamAdmin): Promise<void> {
-    const { backlog, lost } = this.#parts;
-    const events = sumOf([...this.#senders.values()], (sender) => sender.events);
-    if (events === 0) return;
-    // A stream that is missing may just not be loaded yet. Only another one proves the deletion.
-    await backlog.ensure();
-    const state = await admin.state(BACKLOG_STREAM);
-    if (state !== undefined && state.created !== this.#stream?.created)
-      await lost.add('backlog-deleted', events);
+  /**
+   * Counts the events that waited in an earlier stream, unless this one continues it. A stream that was
+   * carried over to three members has another creation time, but keeps its sequences and messages.
+   */
+  async #countLostBacklogs({ created, firstSequence }: StreamState): Promise<void> {
+    const { backlog, lost, statuses, table } = this.#parts;
+    if (firstSequence > 1 || ((await backlog.first({}))?.storedMs ?? Infinity) < Date.parse(created)) return;
+    await table.catchUp();
+    for (const { id } of table.list()) {
+      const { waiting, ...status } = await statuses.read(id);
+      if (waiting === undefined || waiting.stream === created) continue;
+      await lost.add('backlog-deleted', waiting.events);
+      await statuses.write(id, status);
+    }
+  }
+
+  #statusOf({ status, events }: WebhookSender): WebhookStatus {
+    const { waiting: _earlier, ...rest } = status;
+    if (events === 0 || this.#stream === undefined || this.#parts.members.clusterVersion < VERSION_6)
+      return rest;
+    return { ...rest, waiting: { events, stream: this.#stream.created } };
   }
 
   async #apply({ messages }: TailBatch): Promise<void> {
@@ -194,9 +209,19 @@ export class DispatchSession {
 
   /** Saves the counts before it purges the events, so a crash can count a drop twice but never hides one. */
   async #saveAndPurge(sender: WebhookSender): Promise<void> {
-    const { backlog, statuses, lost } = this.#parts;
-    const { status, record, unpurged, uncounted } = sender;
+    const { record, unpurged } = sender;
     const dropped = [...unpurged];
+    await this.#save(sender);
+    for (const [account, sequence] of dropped) {
+      await this.#parts.backlog.removeThrough({ webhookId: record.id, account }, sequence);
+      if (unpurged.get(account) === sequence) unpurged.delete(account);
+    }
+  }
+
+  async #save(sender: WebhookSender): Promise<void> {
+    const { statuses, lost } = this.#parts;
+    const { record, uncounted } = sender;
+    const status = this.#statusOf(sender);
     for (const [cause, events] of Array.from(uncounted)) {
       await lost.add(cause, events);
       const later = (uncounted.get(cause) ?? 0) - events;
@@ -209,10 +234,6 @@ export class DispatchSession {
     } catch (error) {
       // The loss is counted, so the purge goes on. A full stream would stop the event publisher.
       this.#report(error);
-    }
-    for (const [account, sequence] of dropped) {
-      await backlog.removeThrough({ webhookId: record.id, account }, sequence);
-      if (unpurged.get(account) === sequence) unpurged.delete(account);
     }
   }
 

@@ -39,6 +39,7 @@ export function startWebhooks(plan: FeatureContext, runtime: Runtime) {
     ...common,
     connection,
     lost,
+    members: metadata.members,
     lease: new LeaderLease({ values, clock, holder, connection, key: DISPATCHER_LEASE }),
     metrics: new WebhookMetrics(runtime.metrics),
     eventsMax: WEBHOOK_BACKLOG_EVENTS_MAX,

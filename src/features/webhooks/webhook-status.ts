@@ -19,7 +19,14 @@ const statusFields = fields(
      */
     droppedBy: list(text),
   },
-  { lastDropMs: count, lastDropReason: text, lastDeliveryMs: count, failure: text },
+  {
+    lastDropMs: count,
+    lastDropReason: text,
+    lastDeliveryMs: count,
+    failure: text,
+    /** The backlog, and the creation time of the stream that has it. From cluster version 6 on. */
+    waiting: fields({ events: count, stream: text }, {}),
+  },
 );
 export type WebhookStatus = TypeOf<typeof statusFields>;
 

@@ -1,6 +1,7 @@
 // Every way to lose a bucket event ends in the one stored count and the finding `events-lost`. Both outlast the
 // nodes that saw the loss, and end when an operator acknowledges it.
 
+import { Readable } from 'node:stream';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 
 import { SecretCipher } from '../../../../src/auth/secret-cipher.ts';
@@ -30,6 +31,10 @@ import { WEBHOOKS } from '../../../../src/features/webhooks/webhook-records.ts';
 import { StatusStore } from '../../../../src/features/webhooks/webhook-status.ts';
 import { METADATA_STREAM, objectSubject, TRUNCATION_SUBJECT } from '../../../../src/metadata/subjects.ts';
 import { StreamAdmin } from '../../../../src/net/bus/jetstream/stream-admin.ts';
+import {
+  restoreStreamSnapshot,
+  takeStreamSnapshot,
+} from '../../../../src/net/bus/jetstream/stream-snapshot.ts';
 import { StreamClient } from '../../../../src/net/bus/jetstream/stream-client.ts';
 import { publishingLines } from '../../../../src/tools/cli/commands/webhook-text.ts';
 import { MetadataPlanes } from '../../../support/metadata-planes.ts';
@@ -72,6 +77,7 @@ function startNode(id) {
     metrics: new WebhookMetrics(noMetrics),
     eventsMax: EVENTS_MAX,
     bytesMax: Infinity,
+    members: { clusterVersion: 6 },
   });
   const publisher = new EventPublisher({
     ...parts,
@@ -134,6 +140,25 @@ async function fillBacklog(count) {
   receiver.answer = () => 500;
   await write(count);
   await untilList(({ webhooks }) => webhooks[0].backlog === count && webhooks[0].failure !== undefined);
+}
+
+/** Also waits until the status of the webhook has the size of the backlog. */
+async function saveBacklog(count) {
+  await fillBacklog(count);
+  const { id } = plane.records(WEBHOOKS).get('hook');
+  await until(async () => (await new StatusStore(values).read(id)).waiting?.events === count);
+}
+
+/** Gives the backlogs a new stream, as the growth to three members does. */
+async function carryBacklogs() {
+  const chunks = [];
+  const head = await takeStreamSnapshot(
+    { connection, clock },
+    BACKLOG_STREAM,
+    async (chunk) => void chunks.push(chunk),
+  );
+  await streams.remove(BACKLOG_STREAM);
+  await restoreStreamSnapshot(connection, BACKLOG_STREAM, head, Readable.from(chunks));
 }
 
 async function refuseEvents() {
@@ -265,6 +290,15 @@ const WAYS = [
     },
   ],
   [
+    'that stream is lost while no node delivers',
+    'backlog-deleted',
+    async () => {
+      await saveBacklog(2);
+      await changeNode(() => streams.remove(BACKLOG_STREAM));
+      return 2;
+    },
+  ],
+  [
     'a recovery starts without the checkpoint',
     'recovery',
     async () => {
@@ -350,6 +384,13 @@ test.each([
         await truncate(upTo);
         await resumePublisherAt(values, 1, upTo, true);
       }),
+  ],
+  [
+    'waiting events are carried over to three servers',
+    async () => {
+      await saveBacklog(2);
+      await changeNode(carryBacklogs);
+    },
   ],
 ])('no loss is reported when %s', async (_title, happen) => {
   await happen();

@@ -75,6 +75,7 @@ function startDispatcher(overrides = {}) {
     metrics: new WebhookMetrics(metrics),
     eventsMax: EVENTS_MAX,
     bytesMax: Infinity,
+    members: { clusterVersion: 6 },
     ...overrides,
   });
   dispatcher.start();

@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import { LostEvents } from '../../../../src/features/webhooks/lost-events.ts';
+import { StatusStore } from '../../../../src/features/webhooks/webhook-status.ts';
 
 function stored(payload, clusterVersion = 6) {
   let last = payload && { sequence: 1, payload };
@@ -50,4 +51,10 @@ test('a damaged value is a loss until it is acknowledged', async () => {
   const { lost } = stored(Buffer.from('{'));
   expect(await lost.acknowledge()).toMatchObject({ unreadable: { count: 1 } });
   expect(await lost.read()).toEqual({});
+});
+
+test('the golden status still has the size of its backlog', async () => {
+  const { values } = stored(readFileSync('test/golden/events/webhook-status-v1-waiting.json'));
+  const { waiting } = await new StatusStore(values).read('id');
+  expect(waiting).toEqual({ events: 2, stream: '2027-01-05T09:00:00.000000001Z' });
 });
