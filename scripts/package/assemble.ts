@@ -50,7 +50,17 @@ function copyProduct(tree: string, architecture: Architecture): void {
   if (!existsSync(core)) throw new Error(`there is no ${core}. Install cargo and run npm run build:native.`);
   const filter = (source: string): boolean =>
     !DEVELOPMENT_FILE.test(source) && !source.endsWith('.bundle.cache');
-  for (const path of ['package.json', 'LICENSE', 'README.md', 'config', 'docs', 'schemas', 'dist/src', core])
+  for (const path of [
+    'package.json',
+    'LICENSE',
+    'README.md',
+    'config',
+    'docs',
+    'schemas',
+    'subjects',
+    'dist/src',
+    core,
+  ])
     cpSync(path, join(tree, path), { recursive: true, filter });
 }
 
