@@ -21,7 +21,7 @@ endif
 
 .DEFAULT_GOAL := help
 .PHONY: help compile build dev test-servers test-tools shipped-programs nats-cli test test-all test-durations test-long test-without-core test-long-without-core test-faults test-growth test-site test-guests test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit docs certs bench bench-release bench-overload bench-disk-space bench-perturbation clean \
-	release package test-package image test-image docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
+	release client package test-package image test-image docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 EVERYDAY := dev test check test-all build docs
 
@@ -155,6 +155,9 @@ bench-perturbation: build ## three nodes on slow links and disks; needs root and
 
 release: compile ## audit the clean commit, build every file of a release in dist/release, and tag it; takes the ARGS of audit
 	node dist/scripts/release/release.js $(ARGS)
+
+client: compile ## the TypeScript client without the server, as an npm package in dist/client
+	@node dist/scripts/release/pack-client.js
 
 # `compile` is not a prerequisite, because `npm ci` compiles too, and the check must come first even with --jobs.
 package: ## a tarball and a .deb that install without a network, in dist/packages; ARGS=--fast compresses less

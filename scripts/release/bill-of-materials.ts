@@ -8,8 +8,8 @@ import type { DebianPackage } from '../package/debian-packages.ts';
 export interface Contents {
   readonly npmPackages: readonly NpmPackage[];
   readonly crates: readonly Component[];
-  /** The version of the standard library in the native core. */
-  readonly rust: string;
+  /** The version of the standard library in the native core, if the file has one. */
+  readonly rust?: string;
   readonly node?: { readonly version: string; readonly sha256: string };
   /** `buildInfo` is the output of `go version -m`. */
   readonly natsServer?: { readonly buildInfo: string; readonly sha256: string };
@@ -34,7 +34,9 @@ export function billOfMaterials(file: string, version: string, contents: Content
     ...(natsServer === undefined ? [] : goEntries(natsServer)),
     ...npmPackages.map(npmEntry),
     ...crates.map((crate) => entryOf('cargo', crate)),
-    entryOf('generic', { name: 'rust-std', version: rust, license: 'MIT OR Apache-2.0' }),
+    ...(rust === undefined
+      ? []
+      : [entryOf('generic', { name: 'rust-std', version: rust, license: 'MIT OR Apache-2.0' })]),
     ...debianPackages.map(debianEntry),
   ];
   const unique = [...new Map(entries.map((entry) => [entry.purl, entry])).values()];

@@ -15,6 +15,7 @@ import { buildImageArchive } from '../package/image-archive.ts';
 import { packDirectory, run, runScript, sha256Of, writeJson } from '../package/tools.ts';
 import { projectAddress } from './address.ts';
 import { billOfMaterials, type Contents } from './bill-of-materials.ts';
+import { buildClientPackage } from './client-package.ts';
 import { pinnedPrograms } from './inputs.ts';
 import { buildNpmPackage } from './npm-package.ts';
 
@@ -87,6 +88,8 @@ await runScript('pack', (work) => {
     crates: ARCHITECTURES.flatMap((architecture) => crates(architecture)),
     rust: rustVersion(),
   });
+  const client = buildClientPackage(join(work, 'client'), plan.out);
+  writeBill(client.file, { npmPackages: client.npmPackages, crates: [] });
   for (const architecture of ARCHITECTURES) {
     buildFor(architecture, { ...plan, work: join(work, architecture) });
     rmSync(join(work, architecture), { recursive: true });
