@@ -1,0 +1,20 @@
+module predastore.example/predastore/src/net/client/spinifex
+
+go 1.25.0
+
+require (
+	github.com/aws/aws-sdk-go v1.55.8
+	predastore.example/predastore/src/net/client/go v0.0.0
+)
+
+require (
+	github.com/jmespath/go-jmespath v0.4.0 // indirect
+	github.com/klauspost/compress v1.18.5 // indirect
+	github.com/nats-io/nats.go v1.53.1 // indirect
+	github.com/nats-io/nkeys v0.4.15 // indirect
+	github.com/nats-io/nuid v1.0.1 // indirect
+	golang.org/x/crypto v0.49.0 // indirect
+	golang.org/x/sys v0.42.0 // indirect
+)
+
+replace predastore.example/predastore/src/net/client/go => ../go
