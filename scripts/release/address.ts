@@ -11,7 +11,19 @@ const REPOSITORY_URL =
   /^(?:git\+)?https:\/\/([a-z0-9-]+(?:\.[a-z0-9-]+)+(?:\/[\w~-][\w.~-]*?)+)(?:\.git)?\/?$/;
 const IMAGE_NAME = /^[a-z0-9-]+(\.[a-z0-9-]+)+(:\d+)?(\/[a-z0-9]+([._-]+[a-z0-9]+)*)+$/;
 const UNDER_EXAMPLE = /^[^/]+\.example[:/]/;
-const GO_MODULE_PATH = new RegExp(String.raw`[a-z0-9-]+\.[a-z0-9-][\w./~-]*/${GO_MODULE_DIRECTORY}\b`, 'g');
+/** The address at the start of the module path of the Go client or of the adapter for Spinifex. */
+const GO_MODULE_ROOT = /[a-z0-9-]+\.[a-z0-9-][\w./~-]*(?=\/src\/net\/client\/(go|spinifex)\b)/g;
+
+export const FILES_WITH_MODULE_PATHS = [
+  `${GO_MODULE_DIRECTORY}/go.mod`,
+  'src/net/client/spinifex/go.mod',
+  'src/net/client/spinifex/store.go',
+  'src/net/client/spinifex/store_test.go',
+  'docs/examples/example.go',
+  'docs/reference/client-examples.md',
+  'docs/reference/go-client.md',
+  'docs/reference/nats-api.md',
+];
 
 export interface ProjectAddress {
   /** The URL of the repository, without `.git`. */
@@ -41,12 +53,12 @@ export function projectAddress(checkout = '.'): ProjectAddress {
 
 /** The files that repeat the address, as they should be, by their path in the checkout. */
 export function renderAddressFiles(checkout: string): ReadonlyMap<string, string> {
-  const { goModule, image } = projectAddress(checkout);
+  const { repository, image } = projectAddress(checkout);
+  const root = repository.replace('https://', '');
   // No registry exists under .example. Without a default, Helm asks for one before it creates any pod.
   const chartImage = UNDER_EXAMPLE.test(image) ? '' : image;
   const places: readonly (readonly [string, RegExp, string])[] = [
-    [`${GO_MODULE_DIRECTORY}/go.mod`, /(?<=^module ).*/m, goModule],
-    ['docs/reference/go-client.md', GO_MODULE_PATH, goModule],
+    ...FILES_WITH_MODULE_PATHS.map((file) => [file, GO_MODULE_ROOT, root] as const),
     ['config/helm/predastore/values.yaml', /(?<=^ {2}repository: ).*/m, `'${chartImage}'`],
   ];
   return new Map(

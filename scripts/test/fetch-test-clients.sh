@@ -49,6 +49,17 @@ install_aws_clients() {
 }
 install_aws_clients
 
+# The test of the Python example installs these wheels without a network. nkeys is published only as source.
+fetch_nats_py() {
+  local pins=test/support/nats-py-requirements.txt folder=.cache/nats-py
+  cmp -s "$pins" "$folder/requirements.txt" && return
+  rm -rf "$folder"
+  timeout 300 .cache/aws-clients/bin/python -I -m pip wheel --quiet --disable-pip-version-check \
+    --no-deps --wheel-dir "$folder" --requirement "$pins" &&
+    cp "$pins" "$folder/requirements.txt" || echo 'tests skip what could not be had: nats-py' >&2
+}
+fetch_nats_py
+
 # The package of promtool would start a server, so only the tool is unpacked.
 fetch_promtool() {
   [ -x .cache/bin/promtool ] || type -P promtool >/dev/null && return
@@ -95,3 +106,8 @@ build_node_status_client
 # Downloads the modules of the Go client and fills the build cache, so that its test needs no network.
 timeout 300 go -C src/net/client/go test -c -vet=off -o /dev/null >/dev/null 2>&1 ||
   echo 'the tests of the Go client could not be built (they need Go 1.25)' >&2
+
+# The same for the adapter for Spinifex. `tidy` also downloads what the manual's `go mod tidy` reads.
+timeout 300 go -C src/net/client/spinifex mod tidy -diff >/dev/null 2>&1 &&
+  timeout 300 go -C src/net/client/spinifex test -c -vet=off -o /dev/null >/dev/null 2>&1 ||
+  echo 'the adapter for Spinifex could not be built (it needs Go 1.25 and a tidy go.mod)' >&2

@@ -1,10 +1,15 @@
 // The project's address is one setting, and every file that repeats it follows that setting.
 
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
-import { projectAddress, renderAddressFiles } from '../../../scripts/release/address.ts';
+import {
+  FILES_WITH_MODULE_PATHS,
+  projectAddress,
+  renderAddressFiles,
+} from '../../../scripts/release/address.ts';
 import { goModuleTag, writeGoModule } from '../../../scripts/release/go-module.ts';
 import { commitAll, copyOfCheckout } from '../../support/checkout-copy.ts';
 
@@ -21,7 +26,11 @@ const work = mkdtempSync(join(tmpdir(), 'predastore-address-'));
 afterAll(() => rmSync(work, { recursive: true }));
 
 function checkoutAt(repository) {
-  const checkout = copyOfCheckout(mkdtempSync(join(work, 'checkout-')), [GO_MOD, VALUES, PAGE, 'LICENSE']);
+  const checkout = copyOfCheckout(mkdtempSync(join(work, 'checkout-')), [
+    ...FILES_WITH_MODULE_PATHS,
+    VALUES,
+    'LICENSE',
+  ]);
   writeFileSync(join(checkout, 'package.json'), JSON.stringify({ repository }));
   return checkout;
 }
@@ -35,6 +44,19 @@ test('a new address reaches go.mod, the chart and every mention in the manual', 
     readFileSync(PAGE, 'utf8').replaceAll(projectAddress().goModule, MOVED_MODULE),
   );
   expect(files.get(PAGE)).toContain(`go get ${MOVED_MODULE}@latest`);
+});
+
+test('a new address reaches every program and page that names a Go module', () => {
+  const modules = `${projectAddress().repository.replace('https://', '')}/src/net/client/`;
+  const naming = execFileSync('grep', ['-rlF', modules, 'docs', 'src', 'README.md'], { encoding: 'utf8' });
+
+  const files = renderAddressFiles(checkoutAt(MOVED));
+
+  for (const file of naming.trim().split('\n'))
+    expect([file, files.get(file)]).toEqual([
+      file,
+      readFileSync(file, 'utf8').replaceAll(modules, MOVED_MODULE.replace(/go$/, '')),
+    ]);
 });
 
 test('the chart has no default image under .example, from where no pod could pull it', () => {
