@@ -10,10 +10,8 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"reflect"
 	"strings"
 	"sync/atomic"
-	"unicode/utf8"
 
 	"github.com/nats-io/nats.go"
 )
@@ -76,6 +74,9 @@ func New(ctx context.Context, conn *nats.Conn, options Options) (*Client, error)
 	if options.Credentials != nil && options.Region == "" {
 		return nil, invalid("signed requests need the Region of the cluster")
 	}
+	if !fitsHeader(options.AccountID) || !fitsHeader(options.PrincipalARN) {
+		return nil, invalid("AccountID and PrincipalARN " + headerRule)
+	}
 	inbox, err := openInbox(ctx, conn)
 	if err != nil {
 		return nil, err
@@ -108,8 +109,9 @@ func (c *Client) Close() {
 	}
 }
 
-// Call runs an operation that has no body, such as "CopyObject". The input is marshalled as JSON
-// with AWS's names, so it may be a struct of an AWS SDK. The input and the output may be nil.
+// Call runs an operation that has no body, such as "CopyObject", with the caller's own types. The
+// input is marshalled as JSON with AWS's names, so it may be a struct of an AWS SDK. An input that
+// JSON would drop or change is refused. The input and the output may be nil.
 func (c *Client) Call(ctx context.Context, operation string, input, output any) error {
 	_, err := c.run(ctx, request{operation: operation, input: input}, output)
 	return err
@@ -119,6 +121,7 @@ func (c *Client) Call(ctx context.Context, operation string, input, output any) 
 type request struct {
 	operation      string
 	input          any
+	document       []byte // the input as JSON, which prepare sets
 	body           *source
 	idempotencyKey string
 	repeatable     bool // running it twice does no harm
@@ -126,8 +129,11 @@ type request struct {
 
 // run makes the attempts of a request, and decodes its result into output.
 func (c *Client) run(ctx context.Context, req request, output any) (nats.Header, error) {
+	if err := req.prepare(); err != nil {
+		return nil, err
+	}
 	isWrite := !isRead(req.operation) && !req.repeatable
-	if isWrite && req.idempotencyKey == "" && c.options.IdempotentWrites {
+	if isWrite && req.idempotencyKey == "" && c.options.IdempotentWrites && effectOf(req.operation) == writes {
 		req.idempotencyKey = c.newIdempotencyKey()
 	}
 	retry := c.newRetry()
@@ -136,6 +142,9 @@ func (c *Client) run(ctx context.Context, req request, output any) (nats.Header,
 		header, err := c.attempt(ctx, req, output)
 		if err == nil {
 			return header, nil
+		}
+		if mistake := misspelling(req.operation, err); mistake != nil {
+			return nil, mistake
 		}
 		mayHaveRun = mayHaveRun || isWrite && err.OutcomeUnknown
 		if !mayHaveRun || req.idempotencyKey != "" {
@@ -188,45 +197,12 @@ func receiveResult(ctx context.Context, exchange *exchange, reply *nats.Msg) ([]
 	return result, err
 }
 
-func isRead(operation string) bool {
-	return operation == "Watch" || strings.HasPrefix(operation, "Get") ||
-		strings.HasPrefix(operation, "Head") || strings.HasPrefix(operation, "List")
-}
-
 // newIdempotencyKey returns "" for an anonymous client, because keys belong to accounts.
 func (c *Client) newIdempotencyKey() string {
 	if c.options.AccountID == "" && c.options.Credentials == nil && c.subjects == "s3." {
 		return ""
 	}
 	return rand.Text()
-}
-
-// invalidText names a field that is not UTF-8. JSON would replace its bytes, and so name another key.
-func invalidText(value reflect.Value) string {
-	for i := 0; value.Kind() == reflect.Struct && i < value.NumField(); i++ {
-		field := reflect.Indirect(value.Field(i))
-		if field.Kind() == reflect.String && !utf8.ValidString(field.String()) {
-			return value.Type().Field(i).Name
-		}
-		if name := invalidText(value.Field(i)); name != "" {
-			return name
-		}
-	}
-	return ""
-}
-
-func encode(input any) ([]byte, *Error) {
-	if name := invalidText(reflect.Indirect(reflect.ValueOf(input))); name != "" {
-		return nil, invalid(name + " is not valid UTF-8")
-	}
-	if input == nil {
-		return []byte("{}"), nil
-	}
-	document, err := json.Marshal(input)
-	if err != nil {
-		return nil, local("ValidationError", "the input cannot be marshalled", err)
-	}
-	return document, nil
 }
 
 func decode(document []byte, output any) *Error {
@@ -241,21 +217,14 @@ func decode(document []byte, output any) *Error {
 // call runs a request and returns its result.
 func call[Output any](ctx context.Context, c *Client, req request) (*Output, error) {
 	output := new(Output)
-	if _, err := c.run(ctx, req, output); err != nil {
+	header, err := c.run(ctx, req, output)
+	if err != nil {
 		return nil, err
 	}
+	if result, ok := any(output).(interface{ setHeader(nats.Header) }); ok {
+		result.setHeader(header)
+	}
 	return output, nil
-}
-
-// HeadObject returns the properties of an object.
-func (c *Client) HeadObject(ctx context.Context, input *HeadObjectInput) (*HeadObjectOutput, error) {
-	return call[HeadObjectOutput](ctx, c, request{operation: "HeadObject", input: input})
-}
-
-// DeleteObject deletes an object or one of its versions. A missing key is not an error.
-func (c *Client) DeleteObject(ctx context.Context, input *DeleteObjectInput) (*DeleteObjectOutput, error) {
-	req := request{operation: "DeleteObject", input: input, idempotencyKey: input.IdempotencyKey}
-	return call[DeleteObjectOutput](ctx, c, req)
 }
 
 // EnsureBucket creates a bucket unless the caller can already use it.

@@ -44,7 +44,6 @@ func (c *Client) GetObject(ctx context.Context, input *GetObjectInput) (*GetObje
 
 type getResult struct {
 	HeadObjectOutput
-	ChecksumType, ChecksumCRC32, ChecksumCRC32C, ChecksumCRC64NVME string
 }
 
 // expectation returns a digest and the value that it must reach, or nil if the reply has none.
@@ -117,12 +116,12 @@ func (d *download) fetch(input GetObjectInput) (*getResult, *Error) {
 }
 
 func (d *download) fetchOnce(input GetObjectInput) (*getResult, *Error) {
-	parameters := struct {
-		GetObjectInput
-		ChecksumMode string `json:",omitempty"`
-	}{GetObjectInput: input}
 	if input.Range == "" {
-		parameters.ChecksumMode = "ENABLED"
+		input.ChecksumMode = "ENABLED"
+	}
+	req := request{operation: "GetObject", input: &input}
+	if err := req.prepare(); err != nil {
+		return nil, err
 	}
 	exchange := d.client.beginAttempt()
 	d.inline, d.stream = nil, nil
@@ -131,7 +130,7 @@ func (d *download) fetchOnce(input GetObjectInput) (*getResult, *Error) {
 			exchange.close()
 		}
 	}()
-	reply, err := d.client.send(d.ctx, exchange, request{operation: "GetObject", input: &parameters})
+	reply, err := d.client.send(d.ctx, exchange, req)
 	if err != nil {
 		return nil, err
 	}

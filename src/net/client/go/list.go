@@ -4,17 +4,13 @@
 package predastore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
 	"math"
 	"math/rand/v2"
 )
-
-// ListObjectsV2 returns one page. A page may end early, so rely on IsTruncated.
-func (c *Client) ListObjectsV2(ctx context.Context, input *ListObjectsV2Input) (*ListObjectsV2Output, error) {
-	return call[ListObjectsV2Output](ctx, c, request{operation: "ListObjectsV2", input: input})
-}
 
 // ListPages yields every page of a listing.
 func (c *Client) ListPages(ctx context.Context, input *ListObjectsV2Input) iter.Seq2[*ListObjectsV2Output, error] {
@@ -52,13 +48,11 @@ func (c *Client) List(ctx context.Context, input *ListObjectsV2Input) iter.Seq2[
 func (c *Client) Watch(ctx context.Context, input *WatchInput) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		// The first poll does not wait, so that a retry never begins from a later "now".
-		poll := struct {
-			WatchInput
-			WaitMs int `json:",omitempty"`
-		}{WatchInput: *input}
+		poll := *input
+		poll.WaitMs = 0
 		outage := retry{attempts: math.MaxInt}
 		for {
-			page, err := call[changePage](ctx, c, request{operation: "Watch", input: poll})
+			page, err := call[WatchOutput](ctx, c, request{operation: "Watch", input: poll})
 			var failure *Error
 			if errors.As(err, &failure) {
 				if poll.WaitMs > 0 {
@@ -76,12 +70,7 @@ func (c *Client) Watch(ctx context.Context, input *WatchInput) iter.Seq2[Change,
 				}
 			}
 			// The wait is random, so that watchers do not return all at once.
-			poll.Since, poll.WaitMs, outage.failures = page.Position, 20_000+rand.N(10_000), 0
+			poll.Since, poll.WaitMs, outage.failures = page.Position, cmp.Or(input.WaitMs, 20_000+rand.N(10_000)), 0
 		}
 	}
-}
-
-type changePage struct {
-	Changes  []Change
-	Position string
 }

@@ -44,7 +44,8 @@ func (c *Client) PutObject(ctx context.Context, input *PutObjectInput) (*PutObje
 	if err := checkLength(input, body.length); err != nil {
 		return nil, err
 	}
-	parameters := withChecksum{PutObjectInput: *input, ChecksumAlgorithm: "CRC32C"}
+	parameters := withChecksum{PutObjectInput: *input}
+	parameters.Body, parameters.ContentLength, parameters.ChecksumAlgorithm = nil, 0, "CRC32C"
 	body.algorithm = "crc32c"
 	if input.SkipMD5 {
 		parameters.ChecksumAlgorithm, body.algorithm = "CRC64NVME", "crc64nvme"
@@ -54,8 +55,7 @@ func (c *Client) PutObject(ctx context.Context, input *PutObjectInput) (*PutObje
 
 type withChecksum struct {
 	PutObjectInput
-	ChecksumAlgorithm string
-	ChecksumType      string `json:",omitempty"`
+	ChecksumType string `json:",omitempty"`
 }
 
 func (c *Client) commit(ctx context.Context, req request) (*PutObjectOutput, error) {
@@ -64,7 +64,7 @@ func (c *Client) commit(ctx context.Context, req request) (*PutObjectOutput, err
 	if err != nil {
 		return nil, err
 	}
-	output.Header = header
+	output.setHeader(header)
 	return output, nil
 }
 
@@ -152,7 +152,8 @@ type completion struct {
 
 // putParts makes a multipart upload of a body whose first part has been read.
 func (c *Client) putParts(ctx context.Context, input *PutObjectInput, parts *partReader) (*PutObjectOutput, error) {
-	creation := withChecksum{PutObjectInput: *input, ChecksumAlgorithm: "CRC32C", ChecksumType: "FULL_OBJECT"}
+	creation := withChecksum{PutObjectInput: *input, ChecksumType: "FULL_OBJECT"}
+	creation.Body, creation.ContentLength, creation.IdempotencyKey, creation.ChecksumAlgorithm = nil, 0, "", "CRC32C"
 	creation.IfMatch, creation.IfNoneMatch, creation.SkipMD5 = "", "", false
 	if ctx.Err() != nil {
 		return nil, canceled(ctx)

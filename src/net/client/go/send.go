@@ -134,11 +134,7 @@ func (c *Client) watchOf(req request, to route) *watch {
 
 // messageOf returns the request message, and the body if that has to follow as a stream.
 func (c *Client) messageOf(ctx context.Context, x *exchange, req request, to route) (*nats.Msg, *source, *Error) {
-	parameters, err := encode(req.input)
-	if err != nil {
-		return nil, nil, err
-	}
-	name := strings.ToLower(req.operation)
+	name, parameters := strings.ToLower(req.operation), req.document
 	header := nats.Header{"S3-Accept": {`{"v":1,"stream":true,"alive":2000,"node":true}`}}
 	// A subject that the server has refused may be that of the confirmations.
 	if req.operation == "GetObject" && c.running.Load() > 1 && !errors.Is(x.earlierError, nats.ErrPermissionViolation) {

@@ -1,116 +1,73 @@
-// Declares the inputs and outputs. Fields have AWS's names, and a zero value means "absent".
+// Declares what the generated types need besides the schemas.
 
 package predastore
 
 import (
-	"io"
-	"time"
+	"encoding/json"
+	"strconv"
+	"strings"
 
 	"github.com/nats-io/nats.go"
 )
 
-// PutObjectInput is the input of PutObject.
-type PutObjectInput struct {
-	Bucket, Key string
-	Body        io.Reader `json:"-"`
-	// ContentLength is optional. If it is positive, a body of another length stores nothing.
-	ContentLength int64 `json:"-"`
-	// IdempotencyKey makes the write run at most once in an hour, and lets the client retry it.
-	IdempotencyKey string `json:"-"`
+// Ptr returns a pointer to value. An optional field is a pointer if its zero value means something.
+func Ptr[T any](value T) *T { return &value }
 
-	ContentType, CacheControl, ContentDisposition, ContentEncoding string            `json:",omitempty"`
-	ACL, Tagging, ServerSideEncryption, SSEKMSKeyId                string            `json:",omitempty"`
-	IfMatch, IfNoneMatch                                           string            `json:",omitempty"`
-	Metadata                                                       map[string]string `json:",omitempty"`
-	// SkipMD5 saves CPU on the node. The ETag is then made of the CRC64NVME and the length.
-	SkipMD5 bool `json:",omitempty"`
+// Warnings reports what a caller should know about a request that has succeeded.
+type Warnings struct {
+	// DegradedWrite is the number of shards that were not stored. The store rebuilds them later.
+	DegradedWrite int
+	// DegradedRead is the number of shards that had to be reconstructed.
+	DegradedRead int
+	// PoolPressure is "nearfull" if the disks will soon refuse writes.
+	PoolPressure string
+	// Overflow is set if the disks of the storage class were full, and others have the data.
+	Overflow string
 }
 
-// PutObjectOutput is the result of PutObject.
-type PutObjectOutput struct {
-	ETag, VersionId string
-	// Header has the headers of the reply, such as X-Spx-Degraded-Write.
-	Header nats.Header `json:"-"`
+const (
+	degradedWriteHeader = "X-Spx-Degraded-Write"
+	degradedReadHeader  = "X-Spx-Degraded"
+	poolPressureHeader  = "X-Predastore-Pool-Pressure"
+	overflowHeader      = "X-Predastore-Overflow"
+)
+
+func warningsIn(header nats.Header) Warnings {
+	return Warnings{
+		DegradedWrite: shardsIn(header.Get(degradedWriteHeader)),
+		DegradedRead:  shardsIn(header.Get(degradedReadHeader)),
+		PoolPressure:  header.Get(poolPressureHeader),
+		Overflow:      header.Get(overflowHeader),
+	}
 }
 
-// GetObjectInput is the input of GetObject.
-type GetObjectInput struct {
-	Bucket, Key string
-	// Range has the form of the HTTP header, such as "bytes=0-4095".
-	Range                           string `json:",omitempty"`
-	VersionId, IfMatch, IfNoneMatch string `json:",omitempty"`
+// shardsIn counts a warning without a number as one shard.
+func shardsIn(value string) int {
+	if value == "" {
+		return 0
+	}
+	if count, err := strconv.Atoi(value); err == nil {
+		return count
+	}
+	return 1
 }
 
-// GetObjectOutput is the result of GetObject. ContentLength is the length of the Body.
-type GetObjectOutput struct {
-	HeadObjectOutput
-	Body io.ReadCloser
+// Algorithms names checksum algorithms, separated by commas. In JSON it is a list. It is no slice, so that
+// an Object and a Change can be compared with ==.
+type Algorithms string
+
+// List returns the names, such as "CRC32C".
+func (a Algorithms) List() []string {
+	return strings.FieldsFunc(string(a), func(r rune) bool { return r == ',' })
 }
 
-// HeadObjectInput is the input of HeadObject.
-type HeadObjectInput = GetObjectInput
+// MarshalJSON implements json.Marshaler.
+func (a Algorithms) MarshalJSON() ([]byte, error) { return json.Marshal(a.List()) }
 
-// HeadObjectOutput describes an object. The ETag includes its quotes.
-type HeadObjectOutput struct {
-	ContentLength                                                  int64
-	ETag, VersionId, ContentRange                                  string
-	LastModified                                                   time.Time
-	ContentType, CacheControl, ContentDisposition, ContentEncoding string
-	ServerSideEncryption, SSEKMSKeyId                              string
-	Metadata                                                       map[string]string
-}
-
-// DeleteObjectInput is the input of DeleteObject.
-type DeleteObjectInput struct {
-	Bucket, Key        string
-	VersionId, IfMatch string `json:",omitempty"`
-	IdempotencyKey     string `json:"-"`
-}
-
-// DeleteObjectOutput is the result of DeleteObject.
-type DeleteObjectOutput struct {
-	DeleteMarker bool
-	VersionId    string
-}
-
-// ListObjectsV2Input is the input of ListObjectsV2, ListPages and List. MaxKeys limits one page.
-type ListObjectsV2Input struct {
-	Bucket                                           string
-	Prefix, Delimiter, StartAfter, ContinuationToken string `json:",omitempty"`
-	MaxKeys                                          int    `json:",omitempty"`
-}
-
-// ListObjectsV2Output is one page of a listing.
-type ListObjectsV2Output struct {
-	Contents              []Object
-	CommonPrefixes        []struct{ Prefix string }
-	IsTruncated           bool
-	NextContinuationToken string
-	// Position, taken from the first page, lets Watch continue the listing without a gap.
-	Position string
-}
-
-// Object is an entry of a listing.
-type Object struct {
-	Key, ETag    string
-	Size         int64
-	LastModified time.Time
-}
-
-// WatchInput is the input of Watch. Since is the Position of a listing or of a Change.
-type WatchInput struct {
-	Bucket          string
-	Prefix, Since   string `json:",omitempty"`
-	IncludeVersions bool   `json:",omitempty"`
-}
-
-// Change is an entry of the change feed.
-type Change struct {
-	// Type is "put", "delete" or "progress", and with IncludeVersions also "delete-marker".
-	Type string
-	// Position resumes a watch after this change.
-	Position string
-	Object
-	VersionId, LatestVersionId string
-	IsLatest                   bool
+// UnmarshalJSON implements json.Unmarshaler.
+func (a *Algorithms) UnmarshalJSON(document []byte) error {
+	var names []string
+	err := json.Unmarshal(document, &names)
+	*a = Algorithms(strings.Join(names, ","))
+	return err
 }
