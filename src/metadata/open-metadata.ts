@@ -66,7 +66,7 @@ export interface MetadataOptions
   readonly durability: Durability;
   /** The view decodes these kinds before it follows the stream. It decodes others from their first use on. */
   readonly recordKinds?: readonly RecordKind<unknown>[];
-  readonly lines?: ViewTransport;
+  readonly transport?: ViewTransport;
   readonly metrics: Metrics;
   /**
    * The storage that streams may use on each NATS server before new objects are refused. The servers allow

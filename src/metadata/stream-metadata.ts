@@ -129,7 +129,7 @@ export interface PlaneParts
   extends
     Runtime,
     Pick<PaceSources, 'files' | 'committed' | 'ownServer'>,
-    Pick<FollowerParts, 'self' | 'view' | 'feed' | 'trust' | 'log' | 'admin' | 'connection' | 'lines'> {
+    Pick<FollowerParts, 'self' | 'view' | 'feed' | 'trust' | 'log' | 'admin' | 'connection' | 'transport'> {
   readonly disclosures: Disclosures;
   readonly peers: PeerProof;
   readonly journal: RepairJournal;
@@ -241,7 +241,7 @@ export class StreamMetadata {
     this.#follower = new ViewFollower(following);
     this.#sender = new ViewSender({
       ...parts,
-      allowsHandover: async () => this.viewProblem === undefined && (await parts.comparison.allowsHandover()),
+      allowsTransfer: async () => this.viewProblem === undefined && (await parts.comparison.allowsTransfer()),
       onRefused: () =>
         supervise(parts.maintenance.check(following.signal), parts.logger, 'verifying a refused view'),
       progress: () => ({ fetchedBytes: this.#fetchedBytes, isStalled: this.#isStalled }),

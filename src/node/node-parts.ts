@@ -359,7 +359,7 @@ export class NodeParts {
     const history = { rollback, earlierData, maintenanceState, recovery: this.#recovery, opening };
     const metadata = await this.#parts.start(
       'metadata',
-      () => startMetadata({ ...plan, ...history, natsServer: nats, lines: this.#viewTransport }, runtime),
+      () => startMetadata({ ...plan, ...history, natsServer: nats, transport: this.#viewTransport }, runtime),
       (plane) => plane.close(),
     );
     const links = { connection: bus.control, system: system?.control, participant: this.#role.participant };
@@ -437,7 +437,7 @@ export class NodeParts {
     const { host, port } = own.storage;
     const shardListener = await this.#parts.start(
       'shard listener',
-      () => transport.listen({ host, port }, this.#viewTransport.before(server.onStream)),
+      () => transport.listen({ host, port }, this.#viewTransport.routeStreams(server.onStream)),
       (listener) => {
         announceShutdown(bus.control, self);
         return listener.close();

@@ -2,10 +2,10 @@
 // three times the CPU, and commits queue behind its chunks.
 //
 // A node without a view knows no members, and a node with an empty disk is not a member itself. The receiver
-// therefore connects as a guest: it authenticates with a one-time key that it has announced over NATS, on a
-// subject that only nodes may use.
+// therefore connects as a temporary client: it authenticates with a one-time key that it has announced over
+// NATS, on a subject that only nodes may use.
 //
-// Invariant: a guest can read only chunks of a view, and only while that view is being transferred.
+// Invariant: such a client can read only chunks of a view, and only while that view is being transferred.
 
 import { LRUCache } from 'lru-cache';
 import { storageNodes, type Config } from '../../contracts/config/config.ts';
@@ -31,21 +31,21 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { startTransport } from '../../storage/start-storage.ts';
 
 /** Each try of a fetch has another key; the least recently used one is dropped. */
-const GUESTS_MAX = 64;
-const QUESTION_BYTES_MAX = 1024;
-const SILENCE_MS = 10_000;
+const CLIENTS_MAX = 64;
+const REQUEST_BYTES_MAX = 1024;
+const READ_TIMEOUT_MS = 10_000;
 /** From this share of busy processor time on, requests come first. */
 const BUSY = 0.5;
 /** Some 150 000 records a second. */
 const BUSY_BYTES_PER_SECOND = 30_000_000;
 
-type PieceReader = Parameters<ViewTransport['invite']>[1];
+type ChunkReader = Parameters<ViewTransport['authorize']>[1];
 
 export class ShardViewTransport implements ViewTransport {
   readonly #config: Config;
   readonly #runtime: Runtime;
-  readonly #pace: Throttle;
-  readonly #guests = new LRUCache<PeerId, PieceReader>({ max: GUESTS_MAX });
+  readonly #throttle: Throttle;
+  readonly #clients = new LRUCache<PeerId, ChunkReader>({ max: CLIENTS_MAX });
   /** Their connections stay open while our own view is refilled and lists no nodes. */
   readonly #members = new Set<PeerId>();
   /** Absent until this node listens. */
@@ -54,28 +54,28 @@ export class ShardViewTransport implements ViewTransport {
   constructor(config: Config, runtime: Runtime) {
     this.#config = config;
     this.#runtime = runtime;
-    this.#pace = new Throttle(runtime.clock, BUSY_BYTES_PER_SECOND);
+    this.#throttle = new Throttle(runtime.clock, BUSY_BYTES_PER_SECOND);
   }
 
-  invite(guest: PeerId, read: PieceReader): ViewEndpoint | undefined {
-    this.#guests.set(guest, read);
+  authorize(clientKey: PeerId, read: ChunkReader): ViewEndpoint | undefined {
+    this.#clients.set(clientKey, read);
     return this.endpoint;
   }
 
-  dismiss(): void {
-    this.#guests.clear();
+  revokeAll(): void {
+    this.#clients.clear();
   }
 
   /** Whether the transport takes a connection. */
   admits(peer: PeerId, isMember: boolean): boolean {
     if (isMember) this.#members.add(peer);
-    // A key that was removed may come back as a guest.
-    else if (this.#guests.has(peer)) this.#members.delete(peer);
-    return isMember || this.#guests.has(peer);
+    // A key that was removed may come back as the key of a temporary client.
+    else if (this.#clients.has(peer)) this.#members.delete(peer);
+    return isMember || this.#clients.has(peer);
   }
 
-  /** Hands on the streams of those alone who were admitted as members. */
-  before(forMembers: StreamHandler): StreamHandler {
+  /** Passes the streams of members to `forMembers`. Any other peer can only read chunks of the view. */
+  routeStreams(forMembers: StreamHandler): StreamHandler {
     return (stream, peer) =>
       this.#members.has(peer) ? forMembers(stream, peer) : void this.#serve(stream, peer);
   }
@@ -83,18 +83,18 @@ export class ShardViewTransport implements ViewTransport {
   /** Never rejects: the peer receives the reason. */
   async #serve(stream: TransportStream, peer: PeerId): Promise<void> {
     try {
-      const read = this.#guests.get(peer);
+      const read = this.#clients.get(peer);
       if (read === undefined) throw new PredastoreError('peer-rejected', `node key ${peer} is not a member`);
-      const piece = await read(await this.#receive(stream, QUESTION_BYTES_MAX));
-      if (cpuUtilization() > BUSY) await this.#pace.take(piece.length);
-      await stream.end(piece);
-      bodyBuffers.give(piece);
+      const chunk = await read(await this.#receive(stream, REQUEST_BYTES_MAX));
+      if (cpuUtilization() > BUSY) await this.#throttle.take(chunk.length);
+      await stream.end(chunk);
+      bodyBuffers.give(chunk);
     } catch (error) {
       stream.abort(errorOf(error));
     }
   }
 
-  visit(): ViewTransportClient {
+  createClient(): ViewTransportClient {
     const config = this.#config;
     // It accepts no connections, and `connect` verifies the peer's key.
     const transport = startTransport(
@@ -103,14 +103,14 @@ export class ShardViewTransport implements ViewTransport {
     );
     let connection: Promise<TransportConnection> | undefined;
     let hasFailed = false;
-    const ask: ViewTransportClient['ask'] = async (endpoint, question) => {
+    const ask: ViewTransportClient['ask'] = async (endpoint, request) => {
       if (hasFailed) return undefined;
       try {
         // This node may reach the others at addresses of its own.
         const address = storageNodes(config).find(({ id }) => id === endpoint.id)?.storage ?? endpoint;
         connection ??= transport.connect(address, endpoint.peerId);
         const stream = await (await connection).openStream();
-        await stream.end(Buffer.from(question));
+        await stream.end(Buffer.from(request));
         return await this.#receive(stream, VIEW_CHUNK_REPLY_BYTES_MAX);
       } catch (error) {
         hasFailed = true;
@@ -123,16 +123,16 @@ export class ShardViewTransport implements ViewTransport {
         return undefined;
       }
     };
-    return { guest: transport.self, ask, close: () => transport.close() };
+    return { key: transport.self, ask, close: () => transport.close() };
   }
 
   /** All of a stream, in one of `bodyBuffers`. */
   async #receive(stream: TransportStream, limitBytes: number): Promise<Buffer> {
-    const silent = (): Error =>
+    const timedOut = (): Error =>
       new PredastoreError('peer-stalled', 'the transfer of a metadata view timed out');
     const whole = bodyBuffers.take(limitBytes);
     for (let filled = 0; ;) {
-      const portion = await within(this.#runtime.clock, SILENCE_MS, stream.read(), silent);
+      const portion = await within(this.#runtime.clock, READ_TIMEOUT_MS, stream.read(), timedOut);
       if (portion === null) return whole.subarray(0, filled);
       if (filled + portion.length > limitBytes)
         throw new PredastoreError(

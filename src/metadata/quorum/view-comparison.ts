@@ -83,7 +83,7 @@ export class ViewComparison {
   }
 
   /** Whether this node may hand its view to another one. */
-  async allowsHandover(): Promise<boolean> {
+  async allowsTransfer(): Promise<boolean> {
     const { view } = this.#parts;
     const isSound = (): boolean => view.fence === '' && view.damage === undefined;
     const isConfirmed = (): boolean => this.standing === 'agreed' || this.standing === 'leading';

@@ -42,7 +42,7 @@ export interface FollowerParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly admin: StreamAdmin;
   readonly room: Pick<MetadataCapacity, 'grown'>;
   readonly connection: BusConnection;
-  readonly lines?: ViewTransport;
+  readonly transport?: ViewTransport;
   /** Called after every change of the members and of the ring. */
   readonly onMembers: () => void;
   readonly onFetched: (bytes: number) => void;

@@ -44,32 +44,33 @@ const IDLE_MS = 30_000;
 /** An open snapshot makes the file grow, so a transfer that takes longer continues from a copy. */
 const COPIED_AFTER_MS = 3 * 60_000;
 /** Chunks in flight. More would not speed up the transfer, and would delay other traffic. */
-const PIECES_AT_ONCE = 2;
-const LOOK_MS = 200;
-const PIECE_TRIES_MAX = 5;
+const CHUNKS_AT_ONCE = 2;
+const POLL_INTERVAL_MS = 200;
+const CHUNK_TRIES_MAX = 5;
 /** Enough for half a megabit a second, and less than IDLE_MS. */
-const PIECE_TIMEOUT_MS_MAX = 20_000;
+const CHUNK_TIMEOUT_MS_MAX = 20_000;
 /** Syncing gigabytes at once would stall the NATS server on the same disk. */
 const SYNC_BYTES = 16 * VIEW_CHUNK_BYTES;
 const PROGRESS_BYTES = 1024 ** 3;
 export const VIEW_CHUNK_REPLY_BYTES_MAX = 4 + VIEW_CHUNK_BYTES;
-const pieceQuestion = fields({ offset: count, applied: count }, {});
+const chunkRequest = fields({ offset: count, applied: count }, {});
 
 /** The address at which a node serves its view directly. */
 export type ViewEndpoint = Pick<NodeRecord, 'id' | 'host' | 'port' | 'peerId'>;
 
 /** Transfers chunks over a direct connection instead of NATS. */
 export interface ViewTransport {
-  /** Until `dismiss`, `read` serves the client that authenticates with the key `guest`. */
-  invite(guest: string, read: (question: Buffer) => Promise<Uint8Array>): ViewEndpoint | undefined;
-  dismiss(): void;
-  visit(): ViewTransportClient;
+  /** Until `revokeAll`, `read` serves the client that authenticates with `clientKey`. */
+  authorize(clientKey: string, read: (request: Buffer) => Promise<Uint8Array>): ViewEndpoint | undefined;
+  revokeAll(): void;
+  createClient(): ViewTransportClient;
 }
 
 export interface ViewTransportClient {
-  readonly guest: string;
+  /** The one-time key with which this client authenticates. */
+  readonly key: string;
   /** Undefined if the direct connection does not work. */
-  ask(endpoint: ViewEndpoint, question: string): Promise<Buffer | undefined>;
+  ask(endpoint: ViewEndpoint, request: string): Promise<Buffer | undefined>;
   close(): Promise<void>;
 }
 
@@ -77,7 +78,8 @@ export interface ViewTransportClient {
  * `position` asks how far the view is, after it has written what it has received up to `upTo`.
  * `holding` is answered only by nodes whose view of `stream` reaches
  * `upTo` and has a format listed in `reads` (which earlier versions omit). `write` opens a snapshot for the
- * transfer. `read` returns a chunk of that snapshot, preceded by four bytes of CRC-32.
+ * transfer, and its `guest` is the key of a `ViewTransportClient`; earlier releases send and read that field
+ * name. `read` returns a chunk of that snapshot, preceded by four bytes of CRC-32.
  */
 export type ViewTransferRequest =
   | { readonly ask: 'position'; readonly upTo?: number }
@@ -114,7 +116,7 @@ interface WrittenView {
   readonly door?: ViewEndpoint | undefined;
 }
 
-type Handed = Awaited<ReturnType<View['image']>> & { readonly generation: number };
+type Snapshot = Awaited<ReturnType<View['image']>> & { readonly generation: number };
 
 export interface ViewSenderOptions extends Pick<Runtime, 'clock' | 'logger'> {
   readonly connection: BusConnection;
@@ -122,12 +124,12 @@ export interface ViewSenderOptions extends Pick<Runtime, 'clock' | 'logger'> {
   readonly view: View;
   /** If this is absent, the view already has every delivered message. */
   readonly feed?: Pick<ViewFeed, 'delivered' | 'reachWritten'>;
-  readonly allowsHandover: () => Promise<boolean>;
+  readonly allowsTransfer: () => Promise<boolean>;
   /** Called when a receiver could not use the view of this node, which may have unnoticed damage. */
   readonly onRefused: () => void;
   readonly progress: () => Pick<ViewPosition, 'fetchedBytes' | 'isStalled'>;
   readonly directory: string;
-  readonly lines?: ViewTransport;
+  readonly transport?: ViewTransport;
 }
 
 /** Whether `node` answers that its view of `stream` has the sequence `upTo`. */
@@ -144,11 +146,11 @@ export async function hasReached(
 export class ViewSender {
   readonly #options: ViewSenderOptions;
   readonly #subscriptions: readonly Subscription[];
-  #handed: Promise<Handed> | undefined;
-  #idle: Timer | undefined;
-  /** When a transfer that is not near its end read its latest piece. */
+  #snapshot: Promise<Snapshot> | undefined;
+  #idleTimer: Timer | undefined;
+  /** When a transfer that is not near its end read its latest chunk. */
   #readMs = -Infinity;
-  #copying: Timer | undefined;
+  #copyTimer: Timer | undefined;
   /**
    * The stream must keep the messages after this sequence, whatever the position of the current view, because
    * its replacement needs them.
@@ -159,37 +161,37 @@ export class ViewSender {
     this.#options = options;
     settled(rm(this.#copyPath, { force: true }), 'the next start tries again');
     this.#subscriptions = (['any', options.self] as const).map((node) =>
-      VIEW_TRANSFER.at(node).serve(options.connection, (question) => this.#answer(question)),
+      VIEW_TRANSFER.at(node).serve(options.connection, (request) => this.#answer(request)),
     );
   }
 
   async close(): Promise<void> {
     for (const subscription of this.#subscriptions) subscription.unsubscribe();
-    await this.#forget();
+    await this.#releaseSnapshot();
   }
 
-  async #answer(question: ViewTransferRequest): Promise<Buffer | undefined> {
-    switch (question.ask) {
+  async #answer(request: ViewTransferRequest): Promise<Buffer | undefined> {
+    switch (request.ask) {
       case 'position': {
-        if (question.upTo !== undefined) await this.#writeUpTo(question.upTo);
+        if (request.upTo !== undefined) await this.#writeUpTo(request.upTo);
         const position = this.#position;
         const applied = Math.min(position.applied, this.neededFrom);
         return encode({ ...position, applied, ...this.#options.progress() });
       }
       case 'holding':
-        return this.#offer(question);
+        return this.#offer(request);
       case 'write':
-        return (await this.#options.allowsHandover()) ? encode(await this.#begin(question)) : undefined;
+        return (await this.#options.allowsTransfer()) ? encode(await this.#begin(request)) : undefined;
       case 'read':
-        return this.#read(question);
+        return this.#read(request);
     }
   }
 
-  async #offer(question: ViewTransferRequest & { readonly ask: 'holding' }): Promise<Buffer | undefined> {
-    const { self, view, onRefused, allowsHandover } = this.#options;
-    if (question.not?.slice(1).includes(self) === true && view.damage === undefined) onRefused();
-    await this.#writeUpTo(question.upTo);
-    if (!this.#holds(question) || !(await allowsHandover())) return undefined;
+  async #offer(request: ViewTransferRequest & { readonly ask: 'holding' }): Promise<Buffer | undefined> {
+    const { self, view, onRefused, allowsTransfer } = this.#options;
+    if (request.not?.slice(1).includes(self) === true && view.damage === undefined) onRefused();
+    await this.#writeUpTo(request.upTo);
+    if (!this.#holds(request) || !(await allowsTransfer())) return undefined;
     return encode({ ...this.#position, bytes: view.usedBytes });
   }
 
@@ -217,47 +219,50 @@ export class ViewSender {
   }
 
   /** An earlier snapshot can serve this receiver too, unless the stream has been truncated past it. */
-  async #begin({ upTo, guest }: ViewTransferRequest & { readonly ask: 'write' }): Promise<WrittenView> {
-    const earlier = await this.#handed;
+  async #begin({
+    upTo,
+    guest: clientKey,
+  }: ViewTransferRequest & { readonly ask: 'write' }): Promise<WrittenView> {
+    const earlier = await this.#snapshot;
     const isOutdated = earlier?.generation !== this.#options.view.generation || earlier.applied < upTo;
     // Two nodes that need different positions would otherwise cancel each other's transfer again and again.
-    const isBeingRead = this.#options.clock.monotonicMs() - this.#readMs < PIECE_TIMEOUT_MS_MAX;
+    const isBeingRead = this.#options.clock.monotonicMs() - this.#readMs < CHUNK_TIMEOUT_MS_MAX;
     if (earlier !== undefined && isOutdated && isBeingRead) return { applied: 0, bytes: 0 };
-    if (earlier !== undefined && isOutdated) await this.#forget();
-    this.#stay();
-    this.#handed ??= this.#hand();
-    const { applied, image } = await this.#handed;
+    if (earlier !== undefined && isOutdated) await this.#releaseSnapshot();
+    this.#restartIdleTimer();
+    this.#snapshot ??= this.#openSnapshot();
+    const { applied, image } = await this.#snapshot;
     const endpoint =
-      guest === undefined
+      clientKey === undefined
         ? undefined
-        : this.#options.lines?.invite(guest, (bytes) => this.#read(read(bytes)));
+        : this.#options.transport?.authorize(clientKey, (bytes) => this.#read(decode(bytes)));
     return { applied, bytes: image.bytes, door: endpoint };
   }
 
-  async #hand(): Promise<Handed> {
+  async #openSnapshot(): Promise<Snapshot> {
     const { view, clock, logger } = this.#options;
     try {
-      const handed = { generation: view.generation, ...(await view.image()) };
-      const { applied, image } = handed;
-      this.#copying = clock.after(COPIED_AFTER_MS, () => void this.#copyAway(image));
+      const snapshot = { generation: view.generation, ...(await view.image()) };
+      const { applied, image } = snapshot;
+      this.#copyTimer = clock.after(COPIED_AFTER_MS, () => void this.#copyToFile(image));
       logger.info('sending the metadata view to another node', { applied, bytes: image.bytes });
-      return handed;
+      return snapshot;
     } catch (error) {
-      this.#handed = undefined;
+      this.#snapshot = undefined;
       throw error;
     }
   }
 
-  async #read(question: unknown): Promise<Buffer> {
-    const { offset, applied } = checked(pieceQuestion, question, 'question');
-    this.#stay();
-    const handed = await this.#handed;
-    if (handed?.applied !== applied)
+  async #read(request: unknown): Promise<Buffer> {
+    const { offset, applied } = checked(chunkRequest, request, 'request');
+    this.#restartIdleTimer();
+    const snapshot = await this.#snapshot;
+    if (snapshot?.applied !== applied)
       throw new PredastoreError('peer-protocol', 'the requested snapshot of the view was released');
-    const isLast = offset + VIEW_CHUNK_BYTES * PIECES_AT_ONCE >= handed.image.bytes;
+    const isLast = offset + VIEW_CHUNK_BYTES * CHUNKS_AT_ONCE >= snapshot.image.bytes;
     this.#readMs = isLast ? -Infinity : this.#options.clock.monotonicMs();
-    const piece = bodyBuffers.take(VIEW_CHUNK_REPLY_BYTES_MAX);
-    const bytes = piece.subarray(0, 4 + (await handed.image.read(piece.subarray(4), offset)));
+    const chunk = bodyBuffers.take(VIEW_CHUNK_REPLY_BYTES_MAX);
+    const bytes = chunk.subarray(0, 4 + (await snapshot.image.read(chunk.subarray(4), offset)));
     bytes.writeUInt32BE(crc32(bytes.subarray(4)), 0);
     return bytes;
   }
@@ -267,7 +272,7 @@ export class ViewSender {
   }
 
   /** Never rejects. If there is no space for a copy, the snapshot is released. */
-  async #copyAway(image: ViewImage): Promise<void> {
+  async #copyToFile(image: ViewImage): Promise<void> {
     try {
       await image.copyAway(this.#copyPath, await this.#options.view.space());
     } catch (error) {
@@ -277,70 +282,69 @@ export class ViewSender {
           reason: messageOf(error),
         },
       );
-      settled(this.#forget(), 'the next one replaces it');
+      settled(this.#releaseSnapshot(), 'the next one replaces it');
     }
   }
 
-  /** Restarts the idle timeout of the snapshot. */
-  #stay(): void {
-    this.#idle?.cancel();
-    this.#idle = this.#options.clock.after(IDLE_MS, () =>
-      settled(this.#forget(), 'the next one replaces it'),
+  #restartIdleTimer(): void {
+    this.#idleTimer?.cancel();
+    this.#idleTimer = this.#options.clock.after(IDLE_MS, () =>
+      settled(this.#releaseSnapshot(), 'the next one replaces it'),
     );
   }
 
-  async #forget(): Promise<void> {
-    this.#idle?.cancel();
-    this.#copying?.cancel();
-    this.#options.lines?.dismiss();
-    const handed = this.#handed;
-    this.#handed = undefined;
-    await (await handed)?.image.close();
+  async #releaseSnapshot(): Promise<void> {
+    this.#idleTimer?.cancel();
+    this.#copyTimer?.cancel();
+    this.#options.transport?.revokeAll();
+    const snapshot = this.#snapshot;
+    this.#snapshot = undefined;
+    await (await snapshot)?.image.close();
   }
 }
 
 export interface FetchOptions extends Pick<Runtime, 'clock' | 'logger' | 'spaceAccounts'> {
   readonly connection: BusConnection;
-  readonly lines?: ViewTransport;
+  readonly transport?: ViewTransport;
   /** The stream that the view must follow. */
   readonly stream: string;
   /** The view must contain every message up to this sequence. */
   readonly upTo: number;
   readonly not: readonly NodeId[];
   readonly path: string;
-  /** Called with the size of every piece that has been written. */
+  /** Called with the size of every chunk that has been written. */
   readonly onFetched?: (bytes: number) => void;
   readonly signal: AbortSignal;
 }
 
 /** Fetches the view of the node that answers first, and returns that node. */
 export async function fetchOnce(options: FetchOptions): Promise<NodeId> {
-  const visit = options.lines?.visit();
+  const client = options.transport?.createClient();
   try {
     const space = await spaceAccountsOf(options).of(systemFiles, dirname(options.path));
-    return await space.withClaim(0, 'view', (claim) => fetchOn(options, visit, claim));
+    return await space.withClaim(0, 'view', (claim) => fetchWithClaim(options, client, claim));
   } finally {
-    await visit?.close();
+    await client?.close();
   }
 }
 
-async function fetchOn(
+async function fetchWithClaim(
   options: FetchOptions,
-  visit: ViewTransportClient | undefined,
+  client: ViewTransportClient | undefined,
   claim: SpaceClaim,
 ): Promise<NodeId> {
   const { connection, clock, logger, stream, upTo, not, path, signal } = options;
-  const ask = (node: NodeId | 'any', question: ViewTransferRequest, timeoutMs?: number): Promise<Buffer> =>
-    VIEW_TRANSFER.at(node).ask(connection, question, timeoutMs);
-  const found = read(
+  const ask = (node: NodeId | 'any', request: ViewTransferRequest, timeoutMs?: number): Promise<Buffer> =>
+    VIEW_TRANSFER.at(node).ask(connection, request, timeoutMs);
+  const found = decode(
     await ask('any', { ask: 'holding', stream, upTo, not, reads: FETCHED_FORMATS }),
   ) as ViewPosition;
   await requireSpace(claim, path, found.bytes ?? 0);
   const { node } = found;
-  let written = read(await ask(node, { ask: 'write', upTo, guest: visit?.guest })) as WrittenView;
+  let written = decode(await ask(node, { ask: 'write', upTo, guest: client?.key })) as WrittenView;
   while (written.bytes === undefined && !signal.aborted) {
-    await clock.sleep(LOOK_MS, signal);
-    written = read(await ask(node, { ask: 'write', upTo })) as WrittenView;
+    await clock.sleep(POLL_INTERVAL_MS, signal);
+    written = decode(await ask(node, { ask: 'write', upTo })) as WrittenView;
   }
   const { bytes = 0, applied, door: endpoint } = written;
   if (applied < upTo) throw new PredastoreError('peer-protocol', `a view up to ${applied} is too old`);
@@ -348,10 +352,10 @@ async function fetchOn(
   const file = await systemFiles.open(path, 'create');
   try {
     const target = { ...claim.writerOf(file), datasync: () => file.datasync() };
-    await fetchPieces(target, bytes, options, async (offset, timeoutMs) => {
-      const question = { ask: 'read', offset, applied } as const;
+    await fetchChunks(target, bytes, options, async (offset, timeoutMs) => {
+      const request = { ask: 'read', offset, applied } as const;
       return (
-        (endpoint && (await visit?.ask(endpoint, JSON.stringify(question)))) ?? ask(node, question, timeoutMs)
+        (endpoint && (await client?.ask(endpoint, JSON.stringify(request)))) ?? ask(node, request, timeoutMs)
       );
     });
     await file.datasync();
@@ -370,7 +374,7 @@ async function requireSpace(claim: SpaceClaim, path: string, bytes: number): Pro
   );
 }
 
-async function fetchPieces(
+async function fetchChunks(
   file: Pick<OpenFile, 'pwrite' | 'datasync'>,
   bytes: number,
   { clock, logger, signal, onFetched }: FetchOptions,
@@ -378,49 +382,49 @@ async function fetchPieces(
 ): Promise<void> {
   let timeoutMs = METADATA_REQUEST_TIMEOUT_MS;
   // A lost message is asked for again, with a longer timeout: the link may be slow.
-  const pieceAt = async (offset: number, tries = 1): Promise<Uint8Array> => {
+  const chunkAt = async (offset: number, tries = 1): Promise<Uint8Array> => {
     signal.throwIfAborted();
     const askedMs = clock.monotonicMs();
     try {
       const answer = await ask(offset, timeoutMs);
-      const piece = answer.subarray(4);
+      const chunk = answer.subarray(4);
       if (
-        piece.length !== Math.min(VIEW_CHUNK_BYTES, bytes - offset) ||
-        crc32(piece) !== answer.readUInt32BE(0)
+        chunk.length !== Math.min(VIEW_CHUNK_BYTES, bytes - offset) ||
+        crc32(chunk) !== answer.readUInt32BE(0)
       )
         throw new PredastoreError('peer-protocol', 'received a corrupt chunk of the metadata view');
-      return piece;
+      return chunk;
     } catch (error) {
-      if (tries === PIECE_TRIES_MAX) throw error;
+      if (tries === CHUNK_TRIES_MAX) throw error;
     } finally {
       const tookMs = clock.monotonicMs() - askedMs;
       timeoutMs = Math.ceil(
-        Math.min(PIECE_TIMEOUT_MS_MAX, Math.max(METADATA_REQUEST_TIMEOUT_MS, 2 * tookMs)),
+        Math.min(CHUNK_TIMEOUT_MS_MAX, Math.max(METADATA_REQUEST_TIMEOUT_MS, 2 * tookMs)),
       );
     }
-    return pieceAt(offset, tries + 1);
+    return chunkAt(offset, tries + 1);
   };
   let next = 0;
   const work = async (): Promise<void> => {
     while (next < bytes) {
       const offset = next;
       next += VIEW_CHUNK_BYTES;
-      const piece = await pieceAt(offset);
-      await file.pwrite(piece, offset);
-      onFetched?.(piece.length);
-      bodyBuffers.give(piece);
+      const chunk = await chunkAt(offset);
+      await file.pwrite(chunk, offset);
+      onFetched?.(chunk.length);
+      bodyBuffers.give(chunk);
       if (offset % SYNC_BYTES === 0) await file.datasync();
       if (offset % PROGRESS_BYTES === 0 && offset > 0)
         logger.info('fetching the metadata view', { bytes: offset, of: bytes });
     }
   };
-  await Promise.all(Array.from({ length: PIECES_AT_ONCE }, work));
+  await Promise.all(Array.from({ length: CHUNKS_AT_ONCE }, work));
 }
 
 function encode(answer: object): Buffer {
   return Buffer.from(JSON.stringify(answer));
 }
 
-function read(answer: Buffer): unknown {
+function decode(answer: Buffer): unknown {
   return JSON.parse(answer.toString('utf8'));
 }

@@ -45,7 +45,7 @@ export interface MetadataPlan {
   readonly bus: Bus;
   /** For the system account of the NATS servers. */
   readonly system: Bus | undefined;
-  readonly lines: ViewTransport;
+  readonly transport: ViewTransport;
   readonly directory: string;
   readonly opening: Pick<MetadataOptions, 'followsCleanStop' | 'replaceLocally'>;
   /** Whether a disk of this node has shards, or may have some. */
@@ -87,7 +87,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     ...(system !== undefined && { system: system.control }),
     believesLeader: config.nats.believesLeader,
     self,
-    lines: plan.lines,
+    transport: plan.transport,
     servers: natsServers(config),
     replicas: streamReplicas(config),
     directory,

@@ -48,12 +48,12 @@ test('the other nodes lose no connection, because each uses the NATS server of i
   for (const node of [1, 2]) expect(await cluster.log(node)).not.toContain('NATS disconnect');
 });
 
-test('the announced guest key can read the view but no shard, and no other key can read anything', async () => {
-  const [guest, unknownPeer] = [0, 1].map(() => newTransport('quic', () => true, new PipeNetwork()));
+test('the announced client key can read the view but no shard, and no other key can read anything', async () => {
+  const [client, unknownPeer] = [0, 1].map(() => newTransport('quic', () => true, new PipeNetwork()));
   try {
-    const question = JSON.stringify({ ask: 'write', upTo: 1, guest: guest.self });
-    const { door, applied } = JSON.parse(await bus.control.ask('s3.view.1', question, 10_000));
-    const connection = await guest.connect(door, door.peerId);
+    const question = JSON.stringify({ ask: 'write', upTo: 1, guest: client.self });
+    const { door: endpoint, applied } = JSON.parse(await bus.control.ask('s3.view.1', question, 10_000));
+    const connection = await client.connect(endpoint, endpoint.peerId);
     const ask = async (bytes) => {
       const stream = await connection.openStream();
       await stream.end(Buffer.from(bytes));
@@ -66,19 +66,21 @@ test('the announced guest key can read the view but no shard, and no other key c
       Buffer.alloc(5_000),
     ];
     for (const bytes of wrong) await expect(ask(bytes)).rejects.toMatchObject({ code: 'stream-aborted' });
-    await expect(unknownPeer.connect(door, door.peerId)).rejects.toMatchObject({ code: 'peer-rejected' });
+    await expect(unknownPeer.connect(endpoint, endpoint.peerId)).rejects.toMatchObject({
+      code: 'peer-rejected',
+    });
   } finally {
-    await Promise.all([guest.close(), unknownPeer.close()]);
+    await Promise.all([client.close(), unknownPeer.close()]);
   }
 }, 60_000);
 
-test('the key of a removed member has only guest access', () => {
-  const lines = new ShardViewTransport(cluster.config, { clock: systemClock });
+test('the key of a removed member can read only the view', () => {
+  const transport = new ShardViewTransport(cluster.config, { clock: systemClock });
   const served = [];
-  const handle = lines.before((_, peer) => served.push(peer));
-  for (const peer of ['member', 'removed']) lines.admits(peer, true);
-  lines.invite('removed', () => Promise.resolve(Buffer.alloc(0)));
-  expect(lines.admits('removed', false)).toBe(true);
+  const handle = transport.routeStreams((_, peer) => served.push(peer));
+  for (const peer of ['member', 'removed']) transport.admits(peer, true);
+  transport.authorize('removed', () => Promise.resolve(Buffer.alloc(0)));
+  expect(transport.admits('removed', false)).toBe(true);
   for (const peer of ['member', 'removed'])
     handle({ read: async () => null, end: async () => undefined }, peer);
   expect(served).toEqual(['member']);
