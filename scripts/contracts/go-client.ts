@@ -23,11 +23,15 @@ const KEY_FIELD: GoField = {
   jsonName: '-',
   about: 'IdempotencyKey makes the write run at most once in an hour, and lets the client retry it.',
 };
-const DOWNLOAD_FIELD: GoField = {
-  name: 'Body',
-  type: 'io.ReadCloser',
-  about: 'Body has ContentLength bytes. The caller must close it.',
-};
+const DOWNLOAD_FIELDS: readonly GoField[] = [
+  { name: 'Body', type: 'io.ReadCloser', about: 'Body has ContentLength bytes. The caller must close it.' },
+  {
+    name: 'Verification',
+    type: 'Verification',
+    jsonName: '-',
+    about: 'Verification says what the Body is compared with before it delivers its last bytes.',
+  },
+];
 const HEADER_FIELD: GoField = {
   name: 'Header',
   type: 'nats.Header',
@@ -116,7 +120,7 @@ function structsOf(offered: readonly OperationDescription[]): ReadonlyMap<string
   for (const operation of offered) {
     const name = `${operation.name}Output`;
     const own = [
-      ...(operation.returnsBody ? [DOWNLOAD_FIELD] : []),
+      ...(operation.returnsBody ? DOWNLOAD_FIELDS : []),
       ...(operation.replyHeaders.length > 0 ? [HEADER_FIELD] : []),
       ...(warns(operation) ? [WARNINGS_FIELD] : []),
     ];

@@ -47,3 +47,10 @@ async function goTest(variables) {
   },
   600_000,
 );
+
+(hasGo ? test : test.skip)('gofmt changes no file of the Go client, the generated ones included', () => {
+  const root = spawnSync('go', ['env', 'GOROOT'], { cwd, env: OFFLINE, encoding: 'utf8' }).stdout.trim();
+  const { status, stdout } = spawnSync(join(root, 'bin', 'gofmt'), ['-l', '.'], { cwd, encoding: 'utf8' });
+
+  expect({ status, stdout }).toEqual({ status: 0, stdout: '' });
+});

@@ -30,8 +30,8 @@ type Options struct {
 	// IdempotentWrites gives every write a random idempotency key, so that it is also retried when
 	// its outcome is unknown. A cluster stores at most 500,000 keys an hour.
 	IdempotentWrites bool
-	// PartSize is the most bytes that PutObject buffers of a body that cannot seek: at least 5 MiB,
-	// and 8 MiB by default. An object has at most 10,000 parts.
+	// PartSize is the most bytes in memory of a body that cannot seek: at least 5 MiB, and 8 MiB by
+	// default. An object has at most 10,000 parts.
 	PartSize int64
 	// SendAddress makes a login name its address in each request, so that conditions on aws:SourceIp
 	// can be evaluated. Every node must be upgraded.
@@ -101,7 +101,7 @@ func (c *Client) subjectOf(name string) string {
 	return c.subjects + name
 }
 
-// Close ends the calls in progress. It closes the connection only if Connect opened it.
+// Close ends the calls and downloads in progress. It closes the connection only if Connect opened it.
 func (c *Client) Close() {
 	c.inbox.close()
 	if c.ownsConn {
@@ -124,6 +124,8 @@ type request struct {
 	document       []byte // the input as JSON, which prepare sets
 	body           *source
 	idempotencyKey string
+	hasClientToken bool // the input has an idempotency key of its own
+	isAppend       bool
 	repeatable     bool // running it twice does no harm
 }
 
@@ -147,7 +149,7 @@ func (c *Client) run(ctx context.Context, req request, output any) (nats.Header,
 			return nil, mistake
 		}
 		mayHaveRun = mayHaveRun || isWrite && err.OutcomeUnknown
-		if !mayHaveRun || req.idempotencyKey != "" {
+		if !mayHaveRun || req.idempotencyKey != "" || req.hasClientToken {
 			err = retry.wait(ctx, err)
 		}
 		if err != nil {
@@ -187,7 +189,6 @@ func receiveResult(ctx context.Context, exchange *exchange, reply *nats.Msg) ([]
 		return nil, invalid("the reply has a body: use GetObject")
 	}
 	stream, err := startReceiver(exchange, offer)
-	defer stream.abort()
 	var result []byte
 	for err == nil && int64(len(result)) < offer.Length {
 		var chunk []byte
@@ -197,9 +198,13 @@ func receiveResult(ctx context.Context, exchange *exchange, reply *nats.Msg) ([]
 	return result, err
 }
 
+func (c *Client) hasAccount() bool {
+	return c.options.AccountID != "" || c.options.Credentials != nil || c.subjects != "s3."
+}
+
 // newIdempotencyKey returns "" for an anonymous client, because keys belong to accounts.
 func (c *Client) newIdempotencyKey() string {
-	if c.options.AccountID == "" && c.options.Credentials == nil && c.subjects == "s3." {
+	if !c.hasAccount() {
 		return ""
 	}
 	return rand.Text()
@@ -212,6 +217,14 @@ func decode(document []byte, output any) *Error {
 		return failure
 	}
 	return nil
+}
+
+// valueOf returns a copy of the input. Nil counts as empty, so that the node names what is missing.
+func valueOf[Input any](input *Input) (value Input) {
+	if input != nil {
+		value = *input
+	}
+	return value
 }
 
 // call runs a request and returns its result.

@@ -58,7 +58,7 @@ func TestBodiesOnEveryKindOfConnection(t *testing.T) {
 				data = randomBytes(length)
 				output, err := b.PutObject(t.Context(), &PutObjectInput{Bucket: b.name, Key: key, Body: unseekable(data)})
 				must(t, err)
-				expectEqual(t, strings.HasSuffix(output.ETag, `-2"`), length > minPartSize)
+				expectEqual(t, output.ETag, fmt.Sprintf(`"%x"`, md5.Sum(data)))
 				b.expectBody(b.open(key, ""), data)
 			}
 		})

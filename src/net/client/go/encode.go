@@ -112,6 +112,9 @@ func (r *request) problemInFields(value reflect.Value, fields []field) string {
 		if err != nil || member.IsZero() { // the error is a nil pointer to an embedded struct
 			continue
 		}
+		if f.name == "ClientToken" && !f.isOmitted && member.Kind() == reflect.String {
+			r.hasClientToken = true
+		}
 		if f.name == "IdempotencyKey" && f.isOmitted && member.Kind() == reflect.String {
 			r.idempotencyKey = member.String()
 		} else if !f.isOmitted {

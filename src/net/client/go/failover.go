@@ -5,7 +5,8 @@
 //  2. A node counts as silent only if it sends nothing for a second after another node has answered.
 //     What it sends for any exchange counts, unless it says that it has left the queue group.
 //  3. A suffix is used only after a probe has reached it, which permissions or imports may not allow.
-//  4. A PutObject whose outcome is unknown is cancelled, which tells whether it was stored.
+//  4. A PutObject whose outcome is unknown is cancelled, which tells whether it was stored. An append
+//     cannot be cancelled.
 
 package predastore
 
@@ -215,7 +216,7 @@ func (c *Client) sendToAny(ctx context.Context, x *exchange, req request) (*nats
 			return nil, err
 		}
 	}
-	if req.body == nil {
+	if req.body == nil || req.isAppend {
 		to.writeToken = ""
 	}
 	reply, err := c.sendTo(ctx, x, req, to)

@@ -3,14 +3,17 @@
 //
 // Invariants:
 //  1. The handler of the subscription never blocks, so a slow reader delays no other call.
-//  2. Nothing is published while the connection is down. nats.go would buffer the message, and a
+//  2. No request is published while the connection is down. nats.go would buffer the message, and a
 //     write could then run long after its caller gave up.
+//  3. Every stream that a node opens is finished or aborted, also if its reply comes after the call has
+//     ended. A node has few streams, and would keep an abandoned one for 30 seconds.
 
 package predastore
 
 import (
 	"context"
 	"errors"
+	"net/url"
 	"strconv"
 	"strings"
 	"sync"
@@ -54,6 +57,9 @@ func openInbox(ctx context.Context, conn *nats.Conn) (*inbox, error) {
 		return nil, local("ServiceUnavailable", "the connection cannot subscribe", err)
 	}
 	in.close = sync.OnceFunc(func() {
+		for _, x := range in.exchanges.Range {
+			x.(*exchange).abortStream()
+		}
 		close(in.closed)
 		_ = subscription.Unsubscribe() // fails only if the subscription has already ended
 	})
@@ -65,10 +71,22 @@ func openInbox(ctx context.Context, conn *nats.Conn) (*inbox, error) {
 	}
 	if err := conn.LastError(); isRefusalOf(err, in.prefix+">") {
 		in.close()
-		remedy := `connect with nats.CustomInboxPrefix and the prefix of the key, usually "` + ClientInboxPrefix + `"`
-		return nil, local("AccessDenied", "the connection may not read its replies; "+remedy, err)
+		return nil, local("AccessDenied", "the connection may not read its replies; "+inboxRemedy(conn), err)
 	}
 	return in, nil
+}
+
+func inboxRemedy(conn *nats.Conn) string {
+	user := conn.Opts.User
+	if server, err := url.Parse(conn.ConnectedUrl()); err == nil && server.User != nil {
+		if _, hasPassword := server.User.Password(); hasPassword { // otherwise the name is a secret token
+			user = server.User.Username()
+		}
+	}
+	if user == "" {
+		return `connect with nats.CustomInboxPrefix and the prefix of the key, usually "` + ClientInboxPrefix + `"`
+	}
+	return `an access key connects with nats.CustomInboxPrefix("` + loginInboxes + strings.ReplaceAll(user, ".", "~") + `")`
 }
 
 func isRefusalOf(err error, subject string) bool {
@@ -89,8 +107,12 @@ func (in *inbox) deliver(msg *nats.Msg) {
 		return
 	}
 	found, ok := in.exchanges.Load(id)
-	if !ok || tail == "q" {
-		return // the exchange is over, or the message is a probe, which needs no answer
+	if !ok {
+		in.abort(abortionOf(msg)) // the exchange is over
+		return
+	}
+	if tail == "q" {
+		return // a probe needs no answer
 	}
 	x := found.(*exchange)
 	x.noteSign(msg)
@@ -104,6 +126,12 @@ func (in *inbox) deliver(msg *nats.Msg) {
 			x.wake() // the node waits for its peers
 		}
 		return
+	}
+	if abortion := abortionOf(msg); abortion != nil {
+		// The exchange may have ended since it was found.
+		if x.abortion.Store(abortion); x.isOver.Load() {
+			x.abortStream()
+		}
 	}
 	x.progress.Add(1)
 	select {
@@ -127,7 +155,9 @@ type exchange struct {
 	node         atomic.Pointer[node] // nil until the node has named itself
 	isLongPoll   atomic.Bool
 	upload       atomic.Pointer[sender]
-	progress     atomic.Uint64 // counts the messages of the exchange, except for pings and their answers
+	progress     atomic.Uint64            // counts the messages of the exchange, except for pings and their answers
+	abortion     atomic.Pointer[nats.Msg] // set while the node has a stream open for the exchange
+	isOver       atomic.Bool
 }
 
 // wakeUp ends a call of next without a message of the node.
@@ -153,7 +183,34 @@ func (in *inbox) newExchange() *exchange {
 	return x
 }
 
-func (x *exchange) close() { x.inbox.exchanges.Delete(x.id) }
+// close releases the node's end of an unfinished stream. Any goroutine may call it.
+func (x *exchange) close() {
+	x.inbox.exchanges.Delete(x.id)
+	x.isOver.Store(true)
+	x.abortStream()
+}
+
+func (x *exchange) abortStream() { x.inbox.abort(x.abortion.Swap(nil)) }
+
+func (in *inbox) abort(abortion *nats.Msg) {
+	if abortion != nil {
+		_ = in.conn.PublishMsg(abortion) // otherwise the node times out
+	}
+}
+
+const abortPayload = `{"Code":"RequestTimeout","Message":"The client gave up the transfer."}`
+
+// abortionOf returns the message that ends the stream which a reply opens, or nil if it opens none.
+func abortionOf(reply *nats.Msg) *nats.Msg {
+	var stream struct{ To, Ack string }
+	if grant := reply.Header.Get("S3-Grant"); grant != "" && decode([]byte(grant), &stream) == nil {
+		return &nats.Msg{Subject: stream.To, Header: nats.Header{"S3-Stream": {"abort"}}, Data: []byte(abortPayload)}
+	}
+	if offer := reply.Header.Get("S3-Body"); strings.Contains(offer, `"ack"`) && decode([]byte(offer), &stream) == nil {
+		return &nats.Msg{Subject: stream.Ack + ".x", Data: []byte(abortPayload)}
+	}
+	return nil
+}
 
 // check fails if messages of the exchange may have been lost or refused.
 func (x *exchange) check() *Error {

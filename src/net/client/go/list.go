@@ -15,7 +15,7 @@ import (
 // ListPages yields every page of a listing.
 func (c *Client) ListPages(ctx context.Context, input *ListObjectsV2Input) iter.Seq2[*ListObjectsV2Output, error] {
 	return func(yield func(*ListObjectsV2Output, error) bool) {
-		for next := *input; ; {
+		for next := valueOf(input); ; {
 			page, err := c.ListObjectsV2(ctx, &next)
 			if !yield(page, err) || err != nil || !page.IsTruncated {
 				return
@@ -48,7 +48,8 @@ func (c *Client) List(ctx context.Context, input *ListObjectsV2Input) iter.Seq2[
 func (c *Client) Watch(ctx context.Context, input *WatchInput) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		// The first poll does not wait, so that a retry never begins from a later "now".
-		poll := *input
+		poll := valueOf(input)
+		waitMs := poll.WaitMs
 		poll.WaitMs = 0
 		outage := retry{attempts: math.MaxInt}
 		for {
@@ -70,7 +71,7 @@ func (c *Client) Watch(ctx context.Context, input *WatchInput) iter.Seq2[Change,
 				}
 			}
 			// The wait is random, so that watchers do not return all at once.
-			poll.Since, poll.WaitMs, outage.failures = page.Position, cmp.Or(input.WaitMs, 20_000+rand.N(10_000)), 0
+			poll.Since, poll.WaitMs, outage.failures = page.Position, cmp.Or(waitMs, 20_000+rand.N(10_000)), 0
 		}
 	}
 }

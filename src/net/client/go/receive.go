@@ -22,6 +22,9 @@ type bodyOffer struct {
 	Length int64
 	Ack    string
 	Window int64
+	// The checksums of an inline body, or the algorithms of those that will end a stream.
+	Claims    []claim
+	Announced []string
 }
 
 type receiver struct {
@@ -29,6 +32,7 @@ type receiver struct {
 	offer           bodyOffer
 	received, acked int64
 	receivedBytes   int64
+	claims          []claim // of the end
 }
 
 func startReceiver(x *exchange, offer bodyOffer) (*receiver, *Error) {
@@ -65,7 +69,17 @@ func (r *receiver) next(ctx context.Context) ([]byte, *Error) {
 	if end.Header.Get("S3-Stream") != "end" {
 		return nil, interrupted("the body is longer than announced")
 	}
-	r.finish(".f", "")
+	if len(r.offer.Announced) > 0 {
+		var summary struct{ Claims []claim }
+		if err := decode(end.Data, &summary); err != nil {
+			return nil, err
+		}
+		r.claims = summary.Claims
+	}
+	if r.abortion.Swap(nil) != nil {
+		r.notify(r.offer.Ack+".f", nil)
+	}
+	r.close()
 	return chunk.Data, nil
 }
 
@@ -84,13 +98,4 @@ func (r *receiver) receive(ctx context.Context) (*nats.Msg, *Error) {
 		return nil, errorIn(msg)
 	}
 	return msg, nil
-}
-
-// abort releases the node's end of an unfinished stream. Any goroutine may call it.
-func (r *receiver) abort() { r.finish(".x", abortPayload) }
-
-func (r *receiver) finish(tail, payload string) {
-	if _, wasOpen := r.inbox.exchanges.LoadAndDelete(r.id); wasOpen {
-		r.notify(r.offer.Ack+tail, []byte(payload))
-	}
 }

@@ -7,7 +7,6 @@ package predastore
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"hash"
@@ -50,8 +49,6 @@ func readError(err error) *Error { return local("ReadError", "the body cannot be
 func (s *source) claims(digest hash.Hash) string {
 	return fmt.Sprintf(`"claims":[{"algorithm":%q,"digest":%q}]`, s.algorithm, digestText(digest))
 }
-
-func digestText(digest hash.Hash) string { return base64.StdEncoding.EncodeToString(digest.Sum(nil)) }
 
 // sendTo sends a request once, and returns its successful reply.
 func (c *Client) sendTo(ctx context.Context, x *exchange, req request, to route) (*nats.Msg, *Error) {
@@ -135,11 +132,15 @@ func (c *Client) watchOf(req request, to route) *watch {
 // messageOf returns the request message, and the body if that has to follow as a stream.
 func (c *Client) messageOf(ctx context.Context, x *exchange, req request, to route) (*nats.Msg, *source, *Error) {
 	name, parameters := strings.ToLower(req.operation), req.document
-	header := nats.Header{"S3-Accept": {`{"v":1,"stream":true,"alive":2000,"node":true}`}}
-	// A subject that the server has refused may be that of the confirmations.
-	if req.operation == "GetObject" && c.running.Load() > 1 && !errors.Is(x.earlierError, nats.ErrPermissionViolation) {
-		header.Set("S3-Accept", `{"v":1,"stream":true,"alive":2000,"node":true,"confirm":true}`)
+	accept := `{"v":1,"stream":true,"alive":2000,"node":true}`
+	if req.operation == "GetObject" {
+		accept = `{"v":1,"stream":true,"alive":2000,"node":true,"checksum":true}`
+		// A subject that the server has refused may be that of the confirmations.
+		if c.running.Load() > 1 && !errors.Is(x.earlierError, nats.ErrPermissionViolation) {
+			accept = `{"v":1,"stream":true,"alive":2000,"node":true,"checksum":true,"confirm":true}`
+		}
 	}
+	header := nats.Header{"S3-Accept": {accept}}
 	msg := &nats.Msg{Subject: c.subjectOf(name), Reply: x.subject, Header: header, Data: parameters}
 	if to.suffix != "" {
 		msg.Subject += "-" + to.suffix
@@ -233,17 +234,18 @@ func (s *sender) run(ctx context.Context, grantHeader, suffix string) (*nats.Msg
 	s.to, s.path = grant.To, s.inbox.paths.join(node)
 	defer s.path.leave(s)
 	s.upload.Store(s)
+	// The node need not wait for a Read of the body that ignores ctx.
+	defer context.AfterFunc(ctx, s.abortStream)()
 	err := s.sendAll(ctx, max(1, min(grant.Chunk, maxChunkBytes)), max(1, min(grant.Window, maxWindow)))
 	for err == nil && s.reply == nil {
 		err = s.receive(ctx)
 	}
 	if err != nil {
-		_ = s.publish(s.control("abort", "", abortPayload)) // otherwise the node times out
+		s.abortStream()
 	}
+	s.abortion.Store(nil)
 	return s.reply, err
 }
-
-const abortPayload = `{"Code":"RequestTimeout","Message":"The client gave up the transfer."}`
 
 func (s *sender) sendAll(ctx context.Context, chunkBytes, window int64) *Error {
 	reader, err := s.body.open()

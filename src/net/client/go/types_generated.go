@@ -352,6 +352,11 @@ type CompleteMultipartUploadInput struct {
 	// The node reads all parts once, and the object gets their MD5 as its ETag and has no part numbers,
 	// as after PutObject. Ignored with SSE-C and SSE-KMS.
 	FullObjectMD5 bool `json:",omitzero"`
+	// For an upload that replaces one PutObject: the parameters of that request, as JSON. The
+	// idempotency key then counts as its key. Needs PutObjectSHA256 and MpuObjectSize.
+	PutObjectParameters string `json:",omitzero"`
+	// With PutObjectParameters: the SHA-256 of the whole body, base64.
+	PutObjectSHA256 string `json:",omitzero"`
 	// One entity tag, a list of them, or `*`; quoted or bare.
 	IfMatch string `json:",omitzero"`
 	// One entity tag, a list of them, or `*`; quoted or bare.
@@ -1899,6 +1904,8 @@ type GetObjectOutput struct {
 	HeadObjectOutput
 	// Body has ContentLength bytes. The caller must close it.
 	Body io.ReadCloser
+	// Verification says what the Body is compared with before it delivers its last bytes.
+	Verification Verification `json:"-"`
 	// Header has the headers of the reply.
 	Header nats.Header `json:"-"`
 	// Warnings is the zero value if the store has none.
