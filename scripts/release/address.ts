@@ -16,6 +16,7 @@ const GO_MODULE_ROOT = /[a-z0-9-]+\.[a-z0-9-][\w./~-]*(?=\/src\/net\/client\/(go
 
 export const FILES_WITH_MODULE_PATHS = [
   `${GO_MODULE_DIRECTORY}/go.mod`,
+  'src/net/client/spinifex/fields.go',
   'src/net/client/spinifex/go.mod',
   'src/net/client/spinifex/store.go',
   'src/net/client/spinifex/store_test.go',

@@ -12,6 +12,8 @@ import (
 
 	"github.com/aws/aws-sdk-go/aws"
 	"github.com/aws/aws-sdk-go/service/s3"
+
+	predastore "predastore.example/predastore/src/net/client/go"
 )
 
 // copyInput fills the client's input, and fails for a field that would be dropped or changed.
@@ -80,6 +82,8 @@ func assign(to, from reflect.Value, name string) error {
 		to.SetInt(from.Int())
 	case from.Type() == reflect.TypeFor[time.Time]() && to.Kind() == reflect.String:
 		to.SetString(from.Interface().(time.Time).UTC().Format(http.TimeFormat)) // Expires
+	case from.Type() == reflect.TypeFor[predastore.Algorithms]():
+		return assign(to, reflect.ValueOf(from.Interface().(predastore.Algorithms).List()), name)
 	case from.Kind() == to.Kind():
 		return assignParts(to, from, name)
 	default:
