@@ -2,7 +2,7 @@
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/API/ErrorResponses.html, plus codes of this store, such
 // as `InsufficientStorage`, which Viperblock relies on. A message is never empty, because the AWS CLI crashes
-// on an empty <Message>.
+// on an empty <Message>. Only the clients raise `ReadError` and `RequestCanceled`.
 
 export const S3_ERRORS = {
   AccessControlListNotSupported: { status: 400, message: 'The bucket does not allow ACLs.' },
@@ -226,6 +226,8 @@ export const S3_ERRORS = {
     status: 403,
     message: 'The difference between the request time and the current time is too large.',
   },
+  ReadError: { status: 400, message: 'The body of the request could not be read.' },
+  RequestCanceled: { status: 400, message: 'The call was cancelled.' },
   RequestTimeout: {
     status: 400,
     message:
@@ -276,6 +278,7 @@ export interface S3ErrorDetail {
   readonly fields?: Readonly<Record<string, string>>;
   /** Extra response headers (`Content-Range`, `Retry-After`, …). */
   readonly headers?: Readonly<Record<string, string>>;
+  readonly outcomeUnknown?: boolean;
 }
 
 /** An error as an S3 client sees it. */
@@ -285,6 +288,8 @@ export class S3Error extends Error {
   readonly status: number;
   readonly fields: Readonly<Record<string, string>>;
   readonly headers: Readonly<Record<string, string>>;
+  /** Set by the client's store: the write that has failed may have taken effect, or still may. */
+  readonly outcomeUnknown: boolean;
 
   constructor(code: S3ErrorCode, message?: string, detail: S3ErrorDetail = {}, cause?: unknown) {
     super(message ?? S3_ERRORS[code].message, cause === undefined ? undefined : { cause });
@@ -292,6 +297,7 @@ export class S3Error extends Error {
     this.status = S3_ERRORS[code].status;
     this.fields = detail.fields ?? {};
     this.headers = detail.headers ?? {};
+    this.outcomeUnknown = detail.outcomeUnknown ?? false;
   }
 }
 

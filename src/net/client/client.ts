@@ -81,8 +81,13 @@ export interface ClientOptions {
 
 /** The `S3-Accept` header of a call, and the timeout that matches its heartbeat interval. */
 interface Liveness {
-  readonly accept: string;
+  readonly accept: (wantsChecksum: boolean | undefined) => string;
   readonly silenceTimeoutMs: number;
+}
+
+function livenessOf(accept: AcceptHeader, silenceTimeoutMs: number): Liveness {
+  const [plain, checked] = [headerJson(accept), headerJson({ ...accept, checksum: true })];
+  return { accept: (wantsChecksum) => (wantsChecksum === true ? checked : plain), silenceTimeoutMs };
 }
 
 /** A login has at most 1,024 requests or 8 MiB of inline bodies unanswered (logins/login-queues.ts). */
@@ -123,6 +128,7 @@ export class Client {
     this.#parts = {
       bus,
       inbox: new ReplyInbox(bus.control, bus.clock, bus.random, silenceTimeoutMs),
+      offers: new Set(),
       bulk: new LazyBulkLink(bus, bus.control.inboxPrefix),
     };
     this.#locator = new NodeLocator(this.#parts.inbox, bus);
@@ -137,14 +143,14 @@ export class Client {
       alive: Math.min(CALL_ALIVE_INTERVAL_MS, Math.ceil(silenceTimeoutMs / 4)),
       ...(node === undefined && { node: true }),
     };
-    this.#usual = { accept: headerJson(accept), silenceTimeoutMs };
-    this.#confirming = { accept: headerJson({ ...accept, confirm: true }), silenceTimeoutMs };
+    this.#usual = livenessOf(accept, silenceTimeoutMs);
+    this.#confirming = livenessOf({ ...accept, confirm: true }, silenceTimeoutMs);
     this.#paths = new SendPaths(lagFree(bus.clock));
     // Heartbeats at the usual interval would cost a node more than the polls that wait.
-    this.#longPoll = {
-      accept: headerJson({ ...accept, alive: LONG_POLL_ALIVE_MS }),
-      silenceTimeoutMs: LONG_POLL_ALIVE_MS + silenceTimeoutMs,
-    };
+    this.#longPoll = livenessOf(
+      { ...accept, alive: LONG_POLL_ALIVE_MS },
+      LONG_POLL_ALIVE_MS + silenceTimeoutMs,
+    );
   }
 
   /** Whether requests are authenticated, by a signature or by the connection's login. */
@@ -180,8 +186,9 @@ export class Client {
     return reply as Promise<CallReply<Result>>;
   }
 
-  /** Fails all pending calls. The bus stays open, because its owner closes it. */
+  /** Fails all pending calls, and releases unread bodies. The bus stays open, because its owner closes it. */
   close(): void {
+    for (const decline of this.#parts.offers) decline();
     this.#locator.close();
     this.#parts.inbox.close();
     this.#parts.bulk.opened?.abortAll(new PredastoreError('store-closed', 'the client is closed'));
@@ -229,13 +236,13 @@ export class Client {
 
   async #send(
     { operation, subject, parameters }: Pick<RoutedCall, 'operation' | 'subject' | 'parameters'>,
-    { context, body, signal, canRepeat }: CallOptions,
+    { context, body, signal, canRepeat, wantsChecksum }: CallOptions,
     route: Route,
   ): Promise<CallReply> {
     const { suffix, cancels, confirmMs, near } = route;
     const headers = this.#headersOf(operation, context, route);
     const { accept, silenceTimeoutMs } = this.#livenessOf(operation);
-    headers.append(HEADER.accept, accept);
+    headers.append(HEADER.accept, accept(wantsChecksum));
     const sign =
       this.#signing && messageSigner(this.#signing, this.#parts.bus.clock, operations[operation].subject);
     const toGeneral = (): string => {

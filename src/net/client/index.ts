@@ -5,11 +5,13 @@ export type { ConnectedClient } from './connect-client.ts';
 export { optionsFrom } from './environment.ts';
 export type { Environment, FoundOptions } from './environment.ts';
 export { connectStore, storeOver } from './store.ts';
-export type { MethodInput, MethodOptions, MethodOutput, Store, StoreMethods, StoreOptions } from './store.ts';
+export type { MethodInput, MethodOutput, Store, StoreMethods } from './store.ts';
+export type { MethodOptions, StoreOptions } from './requester.ts';
+export type { Warnings } from './warnings.ts';
 export { forkPages, restorePages } from './snapshot-pages.ts';
 export type { PagingOptions } from './snapshot-pages.ts';
-export type { BodyInput } from './store.ts';
-export type { ReceivedBody } from './resuming-body.ts';
+export type { BodyInput } from './body-source.ts';
+export type { ReceivedBody, Verification } from './resuming-body.ts';
 export type {
   Change,
   ListedEntry,
@@ -23,7 +25,7 @@ export type {
 } from './watch.ts';
 export { Client, createClient } from './client.ts';
 export type { ClientOptions } from './client.ts';
-export type { CallOptions, CallReply } from './call.ts';
+export type { CallOptions, CallReply, ReplyBody } from './call.ts';
 export type { ConnectOptions } from './connect-client.ts';
 export type { Credentials, SigningOptions } from './request-signer.ts';
 export type { BusAuth, BusTls } from '../bus/connection.ts';

@@ -1,17 +1,28 @@
 // Decodes a reply into its result, body and headers, or throws the S3Error that it carries.
 
-import { bodyOf, collect, type OutgoingBody } from '../../base/core/body.ts';
-import { INLINE_BODY_BYTES_MAX, RESULT_BYTES_MAX } from '../../base/core/limits.ts';
+import { collect, once, type DigestClaim } from '../../base/core/body.ts';
+import {
+  INLINE_BODY_BYTES_MAX,
+  RESULT_BYTES_MAX,
+  STREAM_SILENCE_TIMEOUT_MS,
+} from '../../base/core/limits.ts';
 import { BodyReceiver } from '../bus/body/body-receiver.ts';
 import { agreeShape } from '../bus/body/body-stream.ts';
-import { NAME, errorPayload, headerMap, parseObject, readError, textOf } from '../bus/rpc/envelope.ts';
+import {
+  DECLINED_BODY,
+  NAME,
+  headerMap,
+  parseObject,
+  readClaims,
+  readError,
+  textOf,
+} from '../bus/rpc/envelope.ts';
 import { LazyBytes } from '../bus/body/lazy-bytes.ts';
 import type { BusMessage } from '../bus/rpc/reply-inbox.ts';
 import type { StreamWindow } from '../bus/body/stream-windows.ts';
-import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import { PredastoreError } from '../../base/core/errors.ts';
-import type { CallReply, ClientParts } from './call.ts';
+import type { Timer } from '../../base/platform/clock.ts';
+import type { CallReply, ClientParts, ReplyBody } from './call.ts';
 import { CONFIRM_MS, type Watched, type WatchedCall } from './silence-watch.ts';
 
 /** A body that is not read within this time gives its window back, because it may never be read. */
@@ -61,19 +72,23 @@ async function openBody(
   msg: BusMessage,
   header: string,
   reader: Reader,
-): Promise<OutgoingBody> {
-  const { kind, length, ack, chunk, window } = parseObject(header) ?? {};
+): Promise<ReplyBody> {
+  const { kind, length, ack, chunk, window, announced, claims } = parseObject(header) ?? {};
   if (typeof length !== 'number') throw unreadable(header);
   switch (kind) {
     case 'inline':
       if (msg.data.length !== length) throw unreadable(header);
-      return bodyOf(msg.data);
+      return { lengthBytes: length, bytes: once(msg.data), claims: claimsIn(claims) };
     case 'stream':
       if (typeof ack !== 'string') throw unreadable(header);
-      return streamedBody(parts, { ack, lengthBytes: length, chunk, window, ...reader });
+      return streamedBody(parts, { ack, lengthBytes: length, chunk, window, announced, ...reader });
     default:
       throw unreadable(header);
   }
+}
+
+function claimsIn(claims: unknown): ReplyBody['claims'] {
+  return claims === undefined ? undefined : () => readClaims(claims);
 }
 
 function unreadable(header: string): S3Error {
@@ -85,33 +100,40 @@ interface OfferedStream extends Reader {
   readonly lengthBytes: number;
   readonly chunk: unknown;
   readonly window: unknown;
+  readonly announced: unknown;
 }
 
 /**
  * On a slow path, a node streams even a body that fits one message. A caller that cannot resume it gets it
  * whole, so that the read is still repeated if the node goes silent.
  */
-async function streamedBody(parts: ClientParts, stream: OfferedStream): Promise<OutgoingBody> {
+async function streamedBody(parts: ClientParts, stream: OfferedStream): Promise<ReplyBody> {
   const { lengthBytes, canResume, watch } = stream;
-  if (canResume || watch === undefined || lengthBytes > INLINE_BODY_BYTES_MAX)
-    return { lengthBytes, bytes: await streamBytes(parts, stream) };
-  return bodyOf(await collect(await streamBytes(parts, { ...stream, canResume: true }), lengthBytes));
+  if (canResume || watch === undefined || lengthBytes > INLINE_BODY_BYTES_MAX) return lazyBody(parts, stream);
+  const { bytes, claims } = await lazyBody(parts, { ...stream, canResume: true });
+  return { lengthBytes, bytes: once(await collect(bytes, lengthBytes)), claims };
 }
 
 /**
  * Starts the stream on the first read, or tells the node if the body is never read. The window is reserved at
  * once, so that a gateway can still answer SlowDown instead of truncating a body.
  */
-async function streamBytes(parts: ClientParts, stream: OfferedStream): Promise<LazyBytes> {
+async function lazyBody(parts: ClientParts, stream: OfferedStream): Promise<ReplyBody> {
+  let receiver: BodyReceiver | undefined;
+  let unread: Timer | undefined;
   let early: StreamWindow | undefined;
   const releaseEarly = (): void => {
     early?.release();
     early = undefined;
   };
+  const forget = (): void => {
+    unread?.cancel();
+    parts.offers.delete(decline);
+  };
   const decline = (): void => {
+    forget();
     releaseEarly();
-    const cancelled = s3ErrorOf(new PredastoreError('cancelled', 'the reader stopped'));
-    parts.bus.control.publish(`${stream.ack}.x`, errorPayload(cancelled));
+    parts.bus.control.publish(`${stream.ack}.x`, DECLINED_BODY);
   };
   const takeWindow = async (): Promise<StreamWindow> => {
     try {
@@ -123,11 +145,19 @@ async function streamBytes(parts: ClientParts, stream: OfferedStream): Promise<L
     }
   };
   early = await takeWindow();
-  const unread = parts.bus.clock.after(UNREAD_WINDOW_MS, releaseEarly);
-  return new LazyBytes(async () => {
-    unread.cancel();
-    return receive(parts, stream, early ?? (await takeWindow()));
+  parts.offers.add(decline);
+  unread = parts.bus.clock.after(UNREAD_WINDOW_MS, () => {
+    releaseEarly();
+    // By then the node has given up on the stream.
+    unread = parts.bus.clock.after(STREAM_SILENCE_TIMEOUT_MS, forget);
+  });
+  const bytes = new LazyBytes(async () => {
+    forget();
+    return (receiver = await receive(parts, stream, early ?? (await takeWindow())));
   }, decline);
+  const claims = (): readonly DigestClaim[] => receiver?.claims ?? [];
+  const { lengthBytes, announced } = stream;
+  return { lengthBytes, bytes, isStream: true, claims: announced === undefined ? undefined : claims };
 }
 
 async function receive(

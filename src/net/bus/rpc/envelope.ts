@@ -217,6 +217,9 @@ export function errorPayload(error: S3Error): string {
   return JSON.stringify({ Code: error.code, Message: error.message });
 }
 
+/** The payload with which a caller aborts a stream that it will not read. */
+export const DECLINED_BODY = errorPayload(new S3Error('RequestTimeout'));
+
 /**
  * The error in `{"Code","Message"}`, with an optional detail header; codes we do not know become
  * InternalError.

@@ -16,7 +16,7 @@ import type { Random } from '../../../base/platform/random.ts';
 import type { BusConnection } from '../connection.ts';
 import { isLoginStreamSubject, isReplySubject } from '../body/body-stream.ts';
 import { Sweep } from '../sweep.ts';
-import { HEADER } from './envelope.ts';
+import { DECLINED_BODY, HEADER, parseObject } from './envelope.ts';
 
 /** Aliases for modules that may not import the NATS library. */
 export type BusMessage = Msg;
@@ -133,9 +133,19 @@ export class ReplyInbox {
       return;
     }
     const call = this.#pending.get(msg.subject.slice(this.#prefix.length));
-    if (call === undefined) return; // the caller gave up meanwhile
+    if (call === undefined) {
+      this.#declineBody(msg);
+      return;
+    }
     call.lastMessageMs = this.#clock.monotonicMs();
     call.listener.onMessage(msg);
+  }
+
+  /** The caller has given up before this reply, and the node would keep the stream that it offers. */
+  #declineBody(msg: Msg): void {
+    const ack = parseObject(msg.headers?.get(HEADER.body) ?? '')?.['ack'];
+    if (typeof ack !== 'string' || !(isReplySubject(ack) || isLoginStreamSubject(ack))) return;
+    this.#connection.publish(`${ack}.x`, DECLINED_BODY);
   }
 
   #expire(nowMs: number): boolean {

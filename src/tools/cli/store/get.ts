@@ -7,6 +7,7 @@ import { lstat, open, stat } from 'node:fs/promises';
 import { basename, join, posix, resolve, sep } from 'node:path';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import { counted } from '../../../base/core/amounts.ts';
+import type { MethodOutput } from '../../../net/client/index.ts';
 import type { GET } from '../declarations/objects.ts';
 import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
@@ -53,7 +54,7 @@ async function getOne(session: Session, object: Location, file: string | undefin
   if (isDryRun) await store.headObject(asked);
   if (file === undefined || isStandardOutput(existing)) {
     if (isDryRun) return printTransfer(session, { ...asked, File: '-' }, show(object), 'standard output');
-    for await (const piece of (await store.getObject(asked)).Body) await output.write(piece);
+    for await (const piece of (await fetchObject(session, object)).Body) await output.write(piece);
     return;
   }
   if (existing?.isFile() === false) {
@@ -67,6 +68,19 @@ async function getOne(session: Session, object: Location, file: string | undefin
     const body = await fetch();
     return writeTarget(target, () => Promise.resolve(body));
   });
+}
+
+async function fetchObject(session: Session, object: Location): Promise<MethodOutput<'GetObject'>> {
+  const fetched = await session.store.getObject({
+    Bucket: object.bucket,
+    Key: object.key,
+    ...session.version,
+  });
+  if (fetched.Body.verification === 'none') {
+    const reason = 'it has no checksum of all its bytes, and the node runs an earlier release';
+    session.warn('NotVerified', `${show(object)} cannot be verified, because ${reason}.`);
+  }
+  return fetched;
 }
 
 /** For `/dev/stdout`, the line of the result must not follow the object. */
@@ -95,11 +109,11 @@ async function download(
   file: string,
   write: (fetch: Fetch) => Promise<boolean>,
 ): Promise<boolean> {
-  const { store, output, version } = session;
+  const { output, version } = session;
   const asked = { Bucket: object.bucket, Key: object.key, ...version };
   let fetched = {};
   const fetch: Fetch = async () => {
-    const { Body, ETag } = await store.getObject(asked);
+    const { Body, ETag } = await fetchObject(session, object);
     fetched = { Size: Body.lengthBytes, ETag };
     return new Progress(output, basename(file), Body.lengthBytes).count(Body);
   };

@@ -3,22 +3,25 @@
 //
 // Invariant: after a failure or a signal, the upload is aborted, or else a message names it.
 
-import { mkdtemp, open, rm } from 'node:fs/promises';
 import { constants, tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { messageOf, systemCodeOf } from '../../../base/core/errors.ts';
-import { MIB, MULTIPART_PARTS_MAX } from '../../../base/core/limits.ts';
+import { MIB, PUT_BYTES_MAX } from '../../../base/core/limits.ts';
 import { exitBySignal } from '../../../base/platform/exit.ts';
-import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
+import { isS3Error } from '../../../contracts/s3-errors.ts';
 import { deliveriesOf } from '../../../features/events/event-targets.ts';
+import {
+  bytesOf,
+  partsOf,
+  sizeOfPart,
+  spool,
+  type Part,
+  type Parts,
+} from '../../../net/client/stream-parts.ts';
 import { CommandError, EXIT } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import type { Session } from './store-command.ts';
 
 const FIRST_PART_BYTES = 16 * MIB;
-const LARGEST_PART_BYTES = 1024 * MIB;
-/** Parts grow, so that an upload can have the 5 TiB of a single PUT, and a short one needs little memory. */
-const PARTS_PER_DOUBLING = 800;
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 const REPEATABLE = { idempotencyKey: 'auto' } as const;
 /** The checksum that a single PUT stores. Downloads verify it. */
@@ -27,9 +30,6 @@ const CHECKSUM = { ChecksumAlgorithm: 'CRC32C', ChecksumType: 'FULL_OBJECT' } as
 type Store = Session['store'];
 type Target = Readonly<Record<'Bucket' | 'Key', string>>;
 type Upload = Target & { readonly UploadId: string };
-/** It returns the last part. A part is valid until the next one is requested. */
-type Parts = AsyncGenerator<Uint8Array, Uint8Array>;
-type Part = IteratorResult<Uint8Array, Uint8Array>;
 
 interface LongInput {
   readonly first: Uint8Array;
@@ -43,8 +43,9 @@ interface Stored {
   readonly ETag: string;
 }
 
+/** @internal */
 export function partBytesOf(index: number): number {
-  return Math.min(LARGEST_PART_BYTES, FIRST_PART_BYTES * 2 ** Math.floor(index / PARTS_PER_DOUBLING));
+  return sizeOfPart(index, FIRST_PART_BYTES);
 }
 
 export async function putStream(
@@ -52,7 +53,7 @@ export async function putStream(
   target: Target,
   source: AsyncIterable<Uint8Array>,
 ): Promise<Stored> {
-  const parts = partsOf(source);
+  const parts = partsOf(source, FIRST_PART_BYTES);
   const first = await parts.next();
   if (first.done === true) {
     const { ETag } = await store.putObject({ ...target, Body: first.value }, REPEATABLE);
@@ -89,22 +90,13 @@ function noRoomForFile(cause: unknown): CommandError {
 
 /** A single PUT needs its length first. */
 async function putThroughFile(store: Store, target: Target, { first, rest }: LongInput): Promise<Stored> {
-  const folder = await mkdtemp(join(tmpdir(), 'predastore-put-'));
-  // The file is unlinked at once, so that a signal leaves nothing behind.
-  const file = await open(join(folder, 'input'), 'wx+', 0o600).finally(() =>
-    rm(folder, { recursive: true, force: true }),
-  );
+  const spooled = await spool(first, rest, PUT_BYTES_MAX);
   try {
-    for (let part: Part = { value: first }; ; part = await rest.next()) {
-      await file.appendFile(part.value);
-      if (part.done === true) break;
-    }
-    const { size: Size } = await file.stat();
-    const Body = file.createReadStream({ start: 0 });
+    const [Body, Size] = [bytesOf(spooled), spooled.lengthBytes];
     const { ETag } = await store.putObject({ ...target, Body, ContentLength: Size }, REPEATABLE);
     return { Size, ETag };
   } finally {
-    await file.close();
+    await spooled.file.close();
   }
 }
 
@@ -120,25 +112,6 @@ function putInParts(store: Store, target: Target, input: LongInput): Promise<Sto
       throw error;
     }
   });
-}
-
-async function* partsOf(source: AsyncIterable<Uint8Array>): Parts {
-  let buffer = Buffer.allocUnsafe(partBytesOf(0));
-  let [index, filled] = [0, 0];
-  for await (let piece of source) {
-    while (filled + piece.length > buffer.length) {
-      const room = buffer.length - filled;
-      buffer.set(piece.subarray(0, room), filled);
-      yield buffer;
-      [index, filled, piece] = [index + 1, 0, piece.subarray(room)];
-      if (index === MULTIPART_PARTS_MAX)
-        throw new S3Error('EntityTooLarge', 'The input exceeds 5 TiB. Split it into several objects.');
-      if (partBytesOf(index) > buffer.length) buffer = Buffer.allocUnsafe(partBytesOf(index));
-    }
-    buffer.set(piece, filled);
-    filled += piece.length;
-  }
-  return buffer.subarray(0, filled);
 }
 
 async function sendParts(

@@ -1,6 +1,8 @@
 // The client library as another program uses it, over a real nats-server: typed methods, bodies both ways, retries that do
 // nothing twice, bodies that go on where they broke off.
 
+import { createReadStream } from 'node:fs';
+import { getEventListeners } from 'node:events';
 import { Readable } from 'node:stream';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import type { OperationCall, OperationHandler } from '../../../../src/net/bus/rpc/operation.ts';
@@ -10,6 +12,8 @@ import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { STREAM_CHUNK_BYTES_MAX } from '../../../../src/base/core/limits.ts';
 import { BusFixture, inPieces, patternBytes, serve } from '../../../support/bus-fixture.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
+import { request } from '../../../support/plain-s3.ts';
+import { until } from '../../../support/until.ts';
 import { ACCOUNT, benchWithBucket, type ServiceBench } from '../../../support/service-bench.ts';
 
 let nats: TestNats;
@@ -65,13 +69,6 @@ describe('a store', () => {
       expect(ContentLength).toBe(bytes.length);
       expect(bytes.equals(await Body.bytes())).toBe(true);
     }
-  });
-
-  test('requires the length of a stream', async () => {
-    const Body = Readable.from([Buffer.from('x')]);
-    await expect(store.putObject({ Bucket: 'photos', Key: 'k', Body })).rejects.toMatchObject({
-      code: 'MissingContentLength',
-    });
   });
 
   test('fails with the S3 error of the node', async () => {
@@ -168,10 +165,11 @@ describe('an interrupted download', () => {
     const { Body, ETag } = await store.getObject({ Bucket: 'photos', Key: 'big' });
     expect(bytes.equals(await Body.bytes())).toBe(true);
     expect(calls.map(({ parameters }) => parameters)).toEqual([
-      { Bucket: 'photos', Key: 'big' },
+      { Bucket: 'photos', Key: 'big', ChecksumMode: 'ENABLED' },
       {
         Bucket: 'photos',
         Key: 'big',
+        ChecksumMode: 'ENABLED',
         Range: expect.stringMatching(/^bytes=[12]\d{5}-899999$/),
         IfMatch: ETag,
       },
@@ -237,4 +235,182 @@ describe('an interrupted download', () => {
     const { Body } = await store.getObject({ Bucket: 'photos', Key: 'cat' });
     await expect(Body.text()).rejects.toMatchObject({ code: 'BadDigest' });
   });
+});
+
+const OBJECT = { Bucket: 'photos', Key: 'k' };
+const failureOf = (call) =>
+  call.then(
+    () => undefined,
+    (error) => error,
+  );
+
+describe('an input', () => {
+  const cyclic = { Metadata: {} };
+  cyclic.Metadata = cyclic;
+  const ended = async function* () {};
+
+  test.each([
+    [{ Metadata: new Map([['a', 'b']]) }, {}, 'Metadata has the type Map'],
+    [{ Metadata: Object.create({ a: 'b' }) }, {}, 'Metadata.a is inherited'],
+    [{ Metadata: { a: () => 'b' } }, {}, 'Metadata.a has the type Function'],
+    [{ Metadata: { a: 'b\ud83d' } }, {}, 'Metadata.a has half of a surrogate pair'],
+    [{ WriteOffsetBytes: Number.NaN }, {}, 'WriteOffsetBytes is NaN'],
+    [{ WriteOffsetBytes: 1n }, {}, 'WriteOffsetBytes has the type BigInt'],
+    [{ ObjectLockRetainUntilDate: new Date('never') }, {}, 'is an invalid date'],
+    [cyclic, {}, 'contains itself'],
+    [{ Body: 'a\ud83d' }, {}, 'Body has half of a surrogate pair'],
+    [{ Body: new ArrayBuffer(1) }, {}, 'Body has the type ArrayBuffer'],
+    [{ Body: new Uint16Array(0) }, {}, 'Body has the type Uint16Array'],
+    [{ Body: 0 }, {}, 'Body has the type Number'],
+    [{ Body: Readable.from(['text']) }, {}, 'a piece has the type String'],
+    [{ Body: Readable.from(['text']), ContentLength: 4 }, {}, 'a piece has the type String'],
+    [{ Body: ended(), ContentLength: '4' }, {}, 'ContentLength must be a whole number'],
+    [{ Body: ended(), IfNonMatch: '*' }, {}, 'unknown field IfNonMatch'],
+    [{}, { IfNoneMatch: '*' }, 'IfNoneMatch is no option'],
+    [{}, { abortSignal: AbortSignal.abort() }, 'is called signal'],
+    [{}, { IdempotencyKey: 'k' }, 'is called idempotencyKey'],
+    [{}, { idempotencyKey: 'k\n' }, 'must be one line'],
+    [{}, { signal: new AbortController() }, 'must be an AbortSignal'],
+  ])('that cannot be sent as it is, is refused: %#', async (more, options, words) => {
+    const failure = await failureOf(store.putObject({ ...OBJECT, ...more }, options));
+    expect(failure).toMatchObject({ code: 'ValidationError', outcomeUnknown: false });
+    expect(failure.message).toContain(words);
+    expect(calls).toEqual([]);
+  });
+
+  test('with a Body is refused by every operation that takes none', async () => {
+    for (const name of operationNames.filter((one) => one !== 'PutObject' && one !== 'UploadPart')) {
+      const failure = await failureOf(store[name[0].toLowerCase() + name.slice(1)]({ Body: 'x' }));
+      expect(failure.message).toBe(`${name} takes no Body. Remove it from the input.`);
+    }
+  });
+
+  test('with a stream that was read already does not empty the object', async () => {
+    for (const Body of [inPieces(Buffer.from('meow'), 1), Readable.from([Buffer.from('meow')])]) {
+      await store.putObject({ ...OBJECT, Body });
+      expect((await failureOf(store.putObject({ ...OBJECT, Body }))).message).toContain(
+        'has been read already',
+      );
+      expect(await (await store.getObject(OBJECT)).Body.text()).toBe('meow');
+    }
+  });
+
+  test.each([undefined, 4, 900_000])(
+    'with a failing stream of length %s names its error',
+    async (ContentLength) => {
+      const Body = createReadStream('/nonexistent/file');
+      const failure = await failureOf(store.putObject({ ...OBJECT, Body, ContentLength }));
+      expect(failure).toMatchObject({ code: 'ReadError', outcomeUnknown: false, cause: { code: 'ENOENT' } });
+    },
+  );
+
+  test('in a header of a plain request does not overwrite', async () => {
+    await store.putObject({ ...OBJECT, Body: 'meow' });
+    const document = JSON.stringify({ ...OBJECT, Body: '' });
+    const reply = await request(await fixture.plain(), 's3.putobject', document, { 'If-None-Match': '*' });
+    expect(reply.json()).toEqual({
+      Code: 'ValidationError',
+      Message: expect.stringContaining('IfNoneMatch'),
+    });
+    expect(await (await store.getObject(OBJECT)).Body.text()).toBe('meow');
+  });
+});
+
+describe('the outcome of a write', () => {
+  test.each([
+    [['ServiceUnavailable'], undefined, true],
+    [['InternalError'], undefined, true],
+    [['SlowDown'], undefined, false],
+    [['InsufficientStorage'], undefined, false],
+    [['PreconditionFailed'], undefined, false],
+    [['ServiceUnavailable', 'PreconditionFailed'], 'auto', true],
+  ])('after %j with the key %s is unknown: %s', async (codes, idempotencyKey, outcomeUnknown) => {
+    interfere = () => Promise.reject(new S3Error(codes[calls.length - 1]));
+    const failure = await failureOf(store.putObject({ ...OBJECT, Body: 'v' }, { idempotencyKey }));
+    expect(failure).toMatchObject({ code: codes.at(-1), outcomeUnknown });
+    expect(failure.message.endsWith('The write may have taken effect.')).toBe(outcomeUnknown);
+  });
+
+  test('is unknown if it is cancelled after sending, and that of a read never is', async () => {
+    const outcomes = [];
+    for (const method of [store.deleteObject, store.headObject]) {
+      const aborter = new AbortController();
+      interfere = (call, handler) => (aborter.abort(), handler(call));
+      for (const _ of ['after', 'before']) {
+        const { code, outcomeUnknown } = await failureOf(method(OBJECT, { signal: aborter.signal }));
+        outcomes.push(`${code} ${outcomeUnknown}`);
+      }
+    }
+    expect(outcomes).toEqual(['true', 'false', 'false', 'false'].map((one) => `RequestCanceled ${one}`));
+  });
+
+  test('has the warnings of the node', async () => {
+    expect(await store.putObject(OBJECT)).not.toHaveProperty('Warnings');
+    const headers = { 'X-Spx-Degraded-Write': '1', 'X-Predastore-Pool-Pressure': 'nearfull' };
+    interfere = async (call, handler) => ({ ...(await handler(call)), headers });
+    expect((await store.putObject(OBJECT)).Warnings).toEqual({ DegradedWrite: 1, PoolPressure: 'nearfull' });
+  });
+});
+
+describe('cancelling', () => {
+  const LENGTH = 64 << 20;
+  let [opened, released] = [0, 0];
+  let beforeReply;
+  beforeEach(() => {
+    [opened, released, beforeReply] = [0, 0, undefined];
+    const piece = Buffer.alloc(1 << 16);
+    interfere = async () => {
+      opened += 1;
+      await beforeReply?.();
+      const next = async () => ({ done: false, value: piece });
+      const bytes = { [Symbol.asyncIterator]: () => ({ next, return: async () => void (released += 1) }) };
+      return { result: { ETag: '"x-2"' }, body: { lengthBytes: LENGTH, bytes } };
+    };
+  });
+  /** The node would release the stream by itself after 30 seconds. */
+  const untilReleased = () => until(() => opened === 1 && released === 1, 10_000);
+
+  test.each([
+    ['the signal', (_Body, aborter) => aborter.abort()],
+    ['cancel()', (Body) => Body.cancel()],
+    ['return()', (Body) => Body[Symbol.asyncIterator]().return()],
+    ['close()', () => store.close()],
+  ])('by %s releases an unread body, which then fails', async (_name, cancel) => {
+    const aborter = new AbortController();
+    const { Body } = await store.getObject(OBJECT, { signal: aborter.signal });
+    await cancel(Body, aborter);
+    await untilReleased();
+    expect(await failureOf(Body.bytes())).toMatchObject({ code: 'RequestCanceled' });
+    expect(getEventListeners(aborter.signal, 'abort')).toEqual([]);
+  });
+
+  test('ends a body that is being read', async () => {
+    const aborter = new AbortController();
+    const pieces = (await store.getObject(OBJECT, { signal: aborter.signal })).Body[Symbol.asyncIterator]();
+    await pieces.next();
+    aborter.abort('enough');
+    await untilReleased();
+    expect(await failureOf(pieces.next())).toMatchObject({ code: 'RequestCanceled', cause: 'enough' });
+  });
+
+  test('before the reply releases the stream that the reply offers', async () => {
+    const aborter = new AbortController();
+    beforeReply = () => aborter.abort();
+    const failure = await failureOf(store.getObject(OBJECT, { signal: aborter.signal }));
+    expect(failure).toMatchObject({ code: 'RequestCanceled' });
+    await untilReleased();
+  });
+
+  test.each([undefined, 4, 900_000])(
+    'ends an upload of length %s whose stream stalls',
+    async (ContentLength) => {
+      interfere = (call, handler) => handler(call);
+      const aborter = new AbortController();
+      const Body = new Readable({ read: () => aborter.abort() });
+      const call = store.putObject({ ...OBJECT, Body, ContentLength }, { signal: aborter.signal });
+      expect(await failureOf(call)).toMatchObject({ code: 'RequestCanceled', outcomeUnknown: false });
+      expect(Body.destroyed).toBe(true);
+      expect(getEventListeners(aborter.signal, 'abort')).toEqual([]);
+    },
+  );
 });

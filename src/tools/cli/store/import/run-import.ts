@@ -6,7 +6,8 @@ import {
   type ConnectedClient,
   type ConnectOptions,
 } from '../../../../net/client/connect-client.ts';
-import { storeOver, type Store, type StoreOptions } from '../../../../net/client/store.ts';
+import type { StoreOptions } from '../../../../net/client/requester.ts';
+import { storeOver, type Store } from '../../../../net/client/store.ts';
 import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import type { Environment } from '../../../../net/client/environment.ts';
 import { counted } from '../../../../base/core/amounts.ts';
