@@ -55,9 +55,12 @@ function problemOf(value: unknown, shape: AnyShape | undefined, depth: number): 
 function problemOfObject(value: unknown, shape: AnyShape | undefined, depth: number): Problem | undefined {
   if (Array.isArray(value)) return problemOfItems(value, shape?.parts.items, depth);
   const kind = kindOf(value);
+  const { toJSON } = value as { readonly toJSON?: (this: unknown) => unknown };
+  if (typeof toJSON === 'function') {
+    const json = toJSON.call(value) ?? undefined;
+    return json === undefined ? here(`is an invalid ${kind}.`) : problemOf(json, shape, depth + 1);
+  }
   if (kind === 'Object') return problemOfMembers(value as Record<string, unknown>, shape, depth);
-  if (kind === 'Date') return Number.isNaN(Number(value)) ? here('is an invalid date.') : undefined;
-  if (kind === 'URL') return undefined;
   return here(`has the type ${kind}, which JSON cannot carry. Use a plain object, array, string or number.`);
 }
 
@@ -106,7 +109,7 @@ function here(text: string): Problem {
  */
 export function requireUsableOptions({ request }: OperationDescription, options: object): void {
   for (const [name, value] of Object.entries(options) as [string, unknown][]) {
-    if (value === undefined) continue;
+    if (value === undefined || (value === null && name === 'requestId')) continue;
     const meant = OPTION_NAMES.get(name.toLowerCase());
     if (meant === undefined && Object.hasOwn(request.parts.members ?? {}, name))
       throw validationError(`${name} is no option. Put it into the input, which is the first argument.`);

@@ -256,7 +256,7 @@ describe('an input', () => {
     [{ Metadata: { a: 'b\ud83d' } }, {}, 'Metadata.a has half of a surrogate pair'],
     [{ WriteOffsetBytes: Number.NaN }, {}, 'WriteOffsetBytes is NaN'],
     [{ WriteOffsetBytes: 1n }, {}, 'WriteOffsetBytes has the type BigInt'],
-    [{ ObjectLockRetainUntilDate: new Date('never') }, {}, 'is an invalid date'],
+    [{ ObjectLockRetainUntilDate: new Date('never') }, {}, 'is an invalid Date'],
     [cyclic, {}, 'contains itself'],
     [{ Body: 'a\ud83d' }, {}, 'Body has half of a surrogate pair'],
     [{ Body: new ArrayBuffer(1) }, {}, 'Body has the type ArrayBuffer'],
@@ -276,6 +276,13 @@ describe('an input', () => {
     expect(failure).toMatchObject({ code: 'ValidationError', outcomeUnknown: false });
     expect(failure.message).toContain(words);
     expect(calls).toEqual([]);
+  });
+
+  test('may have absent members and values with a JSON form, and its options may have others', async () => {
+    const Expires = { zone: new Map(), toJSON: () => new Date(0).toISOString() };
+    const absent = { Body: undefined, ContentType: null, IfMatch: undefined };
+    await store.putObject({ ...OBJECT, ...absent, Expires }, { onRetry: () => undefined, attempts: 2 });
+    expect(calls.map(({ parameters }) => parameters)).toEqual([{ ...OBJECT, Expires: Expires.toJSON() }]);
   });
 
   test('with a Body is refused by every operation that takes none', async () => {
