@@ -91,6 +91,13 @@ function configure(text): void {
       );
     };
     expect(await docsAfter(backUp)).toEqual({ plan: 'first', old: 'old' });
+    const restore = blocks.take('backups.md', 'Restore a copy of a snapshot');
+    await terminal.run(restore.replace(/photos-backup-\S+/, 'photos-backup-*'));
+    const restored = await s3.send(new GetObjectCommand({ Bucket: 'photos-restored', Key: 'docs/plan' }));
+    expect([await restored.Body.transformToString(), restored.ContentType]).toEqual([
+      'first',
+      'binary/octet-stream',
+    ]);
     // The next backup has an overwrite of the same size, and lacks a deleted object.
     await put('docs/plan', 'third');
     await s3.send(new DeleteObjectCommand({ Bucket: 'photos', Key: 'docs/old' }));
