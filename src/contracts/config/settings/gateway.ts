@@ -56,14 +56,14 @@ const SETTINGS = {
     { default: '1.2' },
   ),
   domains: list(
-    'Base domains for virtual-hosted-style requests (BUCKET.DOMAIN). If the cluster sets others, those of the file stay path-style names.',
+    'Base domains for virtual-hosted-style requests (BUCKET.DOMAIN). If the cluster stores other domains, those of the file still work as host names for path-style requests.',
     {
       default: [],
       check: DOMAIN,
     },
   ),
   path_style_hosts: list(
-    'Host names that always use path-style requests (docs/reference/s3-compatibility.md). "*", the default in files with [[host]] entries, matches all outside `domains`.',
+    'Host names that always use path-style requests (docs/reference/s3-compatibility.md). "*", the default in files with [[host]] entries, matches all host names outside `domains`.',
     {
       default: [],
       check: each(
@@ -129,11 +129,11 @@ const SETTINGS = {
     check: each(ACCOUNT_ID_PATTERN, 'an account id', 'Write twelve digits in quotes.'),
   }),
   validate_notifications: choice(
-    'When unreachable event targets are refused: "always", "with-webhooks" or, if not set, "never".',
+    'Whether the store refuses an event target that would receive nothing (docs/reference/notifications.md): "always", "with-webhooks" or "never". If it is not set, no such target is refused.',
     ['always', 'with-webhooks', 'never'],
     {},
   ),
-  max_snapshot_lock_days: integer('The longest snapshot lock of a tenant.', {
+  max_snapshot_lock_days: integer('The longest lock that a tenant may set on a snapshot.', {
     min: 0,
     max: LOCK_DAYS_MAX,
     default: LOCK_DAYS_MAX,
@@ -174,14 +174,17 @@ const SETTINGS = {
     as: 'transferMemoryBytes',
     defaultText: 'derived from the memory limit',
   }),
-  read_cache_mib: integer('Memory per node that caches reads of up to 256 KiB. 0 also ends read-ahead.', {
-    min: 0,
-    max: 16_384,
-    unit: 1024 ** 2,
-    as: 'readCacheBytes',
-    defaultText: 'derived from the memory limit',
-  }),
-  workers: integer('Threads that serve HTTPS on `port`. 0: the main thread does.', {
+  read_cache_mib: integer(
+    'Memory per node that caches reads of up to 256 KiB. 0 disables the cache and read-ahead.',
+    {
+      min: 0,
+      max: 16_384,
+      unit: 1024 ** 2,
+      as: 'readCacheBytes',
+      defaultText: 'derived from the memory limit',
+    },
+  ),
+  workers: integer('Threads that serve HTTPS on `port`. With 0, the main thread serves it.', {
     min: 0,
     max: 16,
     default: 0,

@@ -28,7 +28,7 @@ const COMPACTION = table(
       ...UNBOUNDED,
       min: 1,
     }),
-    max_yield_seconds: integer('Total of those pauses in one pass.', {
+    max_yield_seconds: integer('The longest that one pass pauses in total for `yield_latency_ms`.', {
       ...SECONDS,
       default: 60,
       as: 'yieldMsMax',

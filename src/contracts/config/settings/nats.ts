@@ -77,7 +77,7 @@ const SETTINGS = {
   ),
   // JetStream keeps at most five replicas.
   replicas: integer(
-    'Metadata replicas. The default is at most the number of urls or [[db]] entries. Embedded servers keep at least 3, at most one each. Streams gain replicas online, and lose them only with their members.',
+    'Number of replicas of the metadata stream. The default is at most the number of urls or [[db]] entries. With embedded servers there are at least 3 replicas, but never more than one on each server. A running cluster adds replicas, but removes one only together with its metadata member.',
     { min: 1, max: 5, defaultText: '2 × parity + 1, from 3 to 5' },
   ),
   sync_interval_always: flag(
@@ -119,7 +119,7 @@ const SETTINGS = {
   }),
   // Below the minimum, a node would have to copy another node's view after every outage.
   stream_messages: integer(
-    'Messages retained in the KV bucket `s3`, or fewer if they average over 2 KiB; five times as many while a node is down or events are pending. On embedded servers they take at most 1/16 of the smallest disk, or 64 MiB if that is more, and they are at most 500,000 for each GiB of the smallest memory. Older records exist only in the views of the nodes.',
+    'Changes that the metadata stream (the KV bucket `s3`) keeps. It keeps fewer if they average over 2 KiB, and five times as many while a node is down or events are pending. On embedded servers, they take at most 1/16 of the smallest disk, or 64 MiB if that is more. They are also limited there to 500,000 for each GiB of memory in the member with the least memory. Older records exist only in the views of the nodes.',
     { min: 1000, max: Number.MAX_SAFE_INTEGER, default: STREAM_MESSAGES_DEFAULT },
   ),
 };

@@ -130,7 +130,7 @@ export const STORAGE = table('Storage nodes, one entry each.', {
   id: integer('Node ID, 1 to 65535.', ID),
   host: text('Address that other nodes connect to.', DIAL_HOST),
   follow_address: choice(
-    'Which address a single machine takes when it loses `host`: one in the same "subnet", "any", or "never". With "any", `[s3] host` defaults to all addresses.',
+    'What a single machine does when it no longer has the address `host`: "subnet" takes another address in the same subnet, "any" takes any other address, and "never" waits for `host`. With "any", `[s3] host` defaults to all addresses.',
     ['subnet', 'any', 'never'],
     { defaultText: '`"never"`' },
   ),
