@@ -108,7 +108,7 @@ test('A backup from before a change of the cluster key', async () => {
 
   const goBack = [nameOldKey.replace('cluster-ID.key', oldKey), STOP, rebuild, START, rewrapAll];
   await site.run(site.first, goBack.join('\n').replaceAll('/backup/metadata/FILE.copy', backup));
-  await site.run(site.first, finish.replace('rm ', 'rm -f '));
+  await site.run(site.first, finish);
   await site.acceptRecovery();
   await store.write();
   await store.expectAsDescribed();
