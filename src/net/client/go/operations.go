@@ -74,7 +74,7 @@ func unknownOperation(name string, cause error) *Error {
 			remedy, least = "did you mean "+known.name+"?", edits
 		}
 	}
-	return local("ValidationError", fmt.Sprintf("there is no operation %q (%s)", name, remedy), cause)
+	return local("ValidationError", fmt.Sprintf("applications have no operation %q (%s)", name, remedy), cause)
 }
 
 // editDistance is the Levenshtein distance in bytes.

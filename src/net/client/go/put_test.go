@@ -117,7 +117,8 @@ func TestAnIdempotencyKeyHoldsForEveryBody(t *testing.T) {
 			input := &PutObjectInput{Bucket: b.name, Key: key, Body: body, ContentType: contentType, IfNoneMatch: "*", IdempotencyKey: key}
 			return b.PutObject(t.Context(), input)
 		}
-		_, err := put(io.LimitReader(failingReader{}, 1), "")
+		// A failed attempt does not use the key up.
+		_, err := put(io.MultiReader(unseekable(data), failingReader{}), "")
 		expectCode(t, err, "ReadError")
 		stored, err := put(first(data), "")
 		must(t, err)
@@ -172,21 +173,27 @@ func (b bucket) putInParts(key, algorithm string, parts ...[]byte) {
 	must(b.t, err)
 }
 
-// A real node warns only while its disks are full or missing, so a stand-in answers on other subjects.
-func TestWarningsOfEveryPartAreReported(t *testing.T) {
+// standIn returns a client with parts of 1,000 bytes, whose requests succeed unless answer changes the reply.
+func standIn(t *testing.T, answer func(request, reply *nats.Msg)) *Client {
 	conn := dial(t, variable(t, "SHARED_NATS_URL"))
-	client := clientOn(t, conn, Options{AccountID: variable(t, "TEST_ACCOUNT")})
-	client.subjects = "stand-in."
-	warnings := []nats.Header{{degradedWriteHeader: {"2"}}, {degradedWriteHeader: {"1"}, poolPressureHeader: {"nearfull"}}, nil, {overflowHeader: {"fast"}}}
-	_, err := conn.Subscribe("stand-in.*", func(msg *nats.Msg) {
+	client := clientOn(t, conn, Options{})
+	client.subjects, client.options.PartSize = "stand-in.", 1000
+	_, err := conn.Subscribe("stand-in.*", func(request *nats.Msg) {
 		reply := &nats.Msg{Data: []byte(`{"UploadId":"1","ETag":"e"}`)}
-		if msg.Header.Get("S3-Send") != "" {
-			reply.Header, warnings = warnings[0], warnings[1:]
-		}
-		msg.RespondMsg(reply)
+		answer(request, reply)
+		request.RespondMsg(reply)
 	})
 	must(t, err)
-	client.options.PartSize = 1000
+	return client
+}
+
+func TestWarningsOfEveryPartAreReported(t *testing.T) {
+	warnings := []nats.Header{{degradedWriteHeader: {"2"}}, {degradedWriteHeader: {"1"}, poolPressureHeader: {"nearfull"}}, nil, {overflowHeader: {"fast"}}}
+	client := standIn(t, func(request, reply *nats.Msg) {
+		if request.Header.Get("S3-Send") != "" {
+			reply.Header, warnings = warnings[0], warnings[1:]
+		}
+	})
 	output, err := client.PutObject(t.Context(), &PutObjectInput{Body: unseekable(make([]byte, 2500))})
 	must(t, err)
 	expectEqual(t, output.Warnings, Warnings{DegradedWrite: 2, PoolPressure: "nearfull"})
@@ -194,4 +201,19 @@ func TestWarningsOfEveryPartAreReported(t *testing.T) {
 	output, err = client.PutObject(t.Context(), &PutObjectInput{Body: strings.NewReader("small")})
 	must(t, err)
 	expectEqual(t, output.Warnings, Warnings{Overflow: "fast"})
+}
+
+func TestACompletionOmitsWhatAnEarlierReleaseRefuses(t *testing.T) {
+	var keys []string
+	client := standIn(t, func(request, reply *nats.Msg) {
+		if bytes.Contains(request.Data, []byte("MpuObjectSize")) {
+			keys = append(keys, request.Header.Get("Spinifex-Idempotency-Key"))
+		}
+		if bytes.Contains(request.Data, []byte("PutObjectSHA256")) || bytes.Contains(request.Data, []byte("FullObjectMD5")) {
+			reply.Header, reply.Data = nats.Header{"Nats-Service-Error-Code": {"400"}}, []byte(`{"Code":"ValidationError"}`)
+		}
+	})
+	_, err := client.PutObject(t.Context(), &PutObjectInput{Body: unseekable(make([]byte, 2500)), IdempotencyKey: "once"})
+	must(t, err)
+	expectEqual(t, fmt.Sprint(keys), "[once once once]")
 }
