@@ -116,7 +116,7 @@ describe('a download', () => {
 
   test.each([
     ['an MD5', single({}), {}, whole, 'etag'],
-    ['a CRC64NVME', single({ ChecksumAlgorithm: 'CRC64NVME', SkipMD5: true }), {}, whole, 'checksum'],
+    ['a CRC64NVME', single({ SkipMD5: true }), {}, whole, 'checksum'],
     ['a SHA-256 and KMS', single({ ChecksumAlgorithm: 'SHA256', ...KMS }), {}, whole, 'checksum'],
     ['KMS', single(KMS), {}, whole, 'transfer'],
     ['SSE-C', single(SSE_C), SSE_C, whole, 'transfer'],
@@ -200,7 +200,7 @@ describe('a stream of unknown length', () => {
     const hasMd5 = !(more.SkipMD5 ?? more.SSECustomerKey ?? more.ServerSideEncryption);
     // A single request also keeps the CRC32C of its transfer, and a CRC ETag comes with a ContentRange.
     const ignored = ['VersionId', 'LastModified', ...(hasMd5 ? [] : ['ETag', 'ContentRange'])];
-    if (more.ChecksumAlgorithm !== undefined) ignored.push('ChecksumCRC32C');
+    if (more.SkipMD5) ignored.push('ChecksumCRC32C');
     return [put, got].map((all) =>
       Object.fromEntries(Object.entries(all).filter(([name]) => !ignored.includes(name))),
     );
@@ -209,7 +209,6 @@ describe('a stream of unknown length', () => {
   test.each([
     [{ Metadata: { a: 'b' }, ContentType: 'a/b', Tagging: 'a=b', StorageClass: 'STANDARD_IA', ...lock }],
     [{ ContentMD5: digestOf('md5'), IfNoneMatch: '*' }],
-    [{ ChecksumAlgorithm: 'CRC64NVME', SkipMD5: true }],
     [{ ChecksumSHA256: digestOf('sha256') }],
     [KMS],
     [SSE_C],
@@ -217,6 +216,7 @@ describe('a stream of unknown length', () => {
     [{ ChecksumCRC32: 'AAAAAA==' }],
     [{ ChecksumSHA1: digestOf('sha1', SECRET) }],
     [{ SkipMD5: true }],
+    [{ SkipMD5: true, ChecksumAlgorithm: 'CRC32' }],
     [{ IfMatch: '"other"' }],
   ])('has the result of a buffer with %j', async (more) => {
     expect(await resultOf(more, stream())).toEqual(await resultOf(more, BYTES));

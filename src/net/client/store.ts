@@ -139,6 +139,9 @@ class StoreCaller {
 
   #upload(request: Request, content: Uint8Array | CallerStream): Promise<Answer> {
     const { name, parameters, options } = request;
+    // The ETag is then made of that checksum. `run` has made this copy of the input.
+    if (parameters['SkipMD5'] === true && !namesChecksum(parameters))
+      (parameters as Record<string, unknown>)['ChecksumAlgorithm'] = 'CRC64NVME';
     const declared = parameters['ContentLength'] ?? undefined;
     const { idempotencyKey: key = '' } = options;
     const isKeyed = key !== '' && key !== 'auto';
@@ -176,6 +179,10 @@ class StoreCaller {
     });
     return { ...outputOf(answer), Body };
   }
+}
+
+function namesChecksum(parameters: Request['parameters']): boolean {
+  return Object.entries(parameters).some(([name, value]) => name.startsWith('Checksum') && Boolean(value));
 }
 
 function outputOf({ result, warnings }: Answer): object {

@@ -217,7 +217,7 @@ export function errorPayload(error: S3Error): string {
   return JSON.stringify({ Code: error.code, Message: error.message });
 }
 
-/** The payload with which a caller aborts a stream that it will not read. */
+/** The payload with which a caller aborts a stream that it will not use. */
 export const DECLINED_BODY = errorPayload(new S3Error('RequestTimeout'));
 
 /**

@@ -16,7 +16,7 @@ import type { Random } from '../../../base/platform/random.ts';
 import type { BusConnection } from '../connection.ts';
 import { isLoginStreamSubject, isReplySubject } from '../body/body-stream.ts';
 import { Sweep } from '../sweep.ts';
-import { DECLINED_BODY, HEADER, parseObject } from './envelope.ts';
+import { DECLINED_BODY, HEADER, parseObject, singleHeader } from './envelope.ts';
 
 /** Aliases for modules that may not import the NATS library. */
 export type BusMessage = Msg;
@@ -129,23 +129,25 @@ export class ReplyInbox {
 
   #dispatch(msg: Msg): void {
     if (msg.data.length === 0 && msg.headers?.get(HEADER.stream) === 'confirm') {
-      if (isReplySubject(msg.reply) || isLoginStreamSubject(msg.reply)) msg.respond();
+      if (isOfNode(msg.reply)) msg.respond();
       return;
     }
     const call = this.#pending.get(msg.subject.slice(this.#prefix.length));
     if (call === undefined) {
-      this.#declineBody(msg);
+      this.#declineStream(msg);
       return;
     }
     call.lastMessageMs = this.#clock.monotonicMs();
     call.listener.onMessage(msg);
   }
 
-  /** The caller has given up before this reply, and the node would keep the stream that it offers. */
-  #declineBody(msg: Msg): void {
-    const ack = parseObject(msg.headers?.get(HEADER.body) ?? '')?.['ack'];
-    if (typeof ack !== 'string' || !(isReplySubject(ack) || isLoginStreamSubject(ack))) return;
-    this.#connection.publish(`${ack}.x`, DECLINED_BODY);
+  /** The caller has given up before this message, and the node would keep the stream that it names. */
+  #declineStream({ headers }: Msg): void {
+    const ack = parseObject(headers?.get(HEADER.body) ?? '')?.['ack'];
+    if (isOfNode(ack)) this.#connection.publish(`${ack}.x`, DECLINED_BODY);
+    const to = parseObject(headers?.get(HEADER.grant) ?? '')?.['to'];
+    if (isOfNode(to))
+      this.#connection.publish(to, DECLINED_BODY, { headers: singleHeader(HEADER.stream, 'abort') });
   }
 
   #expire(nowMs: number): boolean {
@@ -164,4 +166,8 @@ export class ReplyInbox {
     this.#pending.clear();
     for (const call of calls) call.listener.onFailure(error);
   }
+}
+
+function isOfNode(subject: unknown): subject is string {
+  return typeof subject === 'string' && (isReplySubject(subject) || isLoginStreamSubject(subject));
 }

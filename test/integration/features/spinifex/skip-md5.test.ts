@@ -5,7 +5,6 @@ import { Readable } from 'node:stream';
 import { GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { afterEach, expect, test } from '@jest/globals';
 import { resumingBody } from '../../../../src/net/client/resuming-body.ts';
-import { Retry } from '../../../../src/net/client/retry.ts';
 import { bodyOf, collect } from '../../../../src/base/core/body.ts';
 import { asksToSkipMd5, withMd5Always } from '../../../../src/s3/gateway/skip-md5.ts';
 import { decodeEmbeddedRecord } from '../../../../src/objects/write/embedded-record.ts';
@@ -121,8 +120,8 @@ test('a whole read over NATS has a ContentRange, so that earlier client librarie
   expect([overHttp.$metadata.httpStatusCode, overHttp.ContentRange]).toEqual([200, undefined]);
 
   const download = (bytes) => {
-    const first = { result, body: bodyOf(bytes) };
-    return resumingBody({ first, parameters: {}, verify: true, retry: new Retry({}, undefined) }).bytes();
+    const endings = { closed: new AbortController().signal };
+    return resumingBody({ result, body: bodyOf(bytes), parameters: {}, options: {}, endings }).bytes();
   };
   expect((await download(Body)).equals(Body)).toBe(true);
   await expect(download(randomBytes(Body.length))).rejects.toMatchObject({ code: 'BadDigest' });

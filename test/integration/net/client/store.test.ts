@@ -400,6 +400,19 @@ describe('cancelling', () => {
     expect(await failureOf(pieces.next())).toMatchObject({ code: 'RequestCanceled', cause: 'enough' });
   });
 
+  test('before the grant tells the node that no body will come', async () => {
+    const aborter = new AbortController();
+    let failure;
+    interfere = (call, handler) => {
+      aborter.abort();
+      return handler(call).catch((error) => Promise.reject((failure = error)));
+    };
+    await failureOf(store.putObject({ ...OBJECT, Body: patternBytes(900_000) }, { signal: aborter.signal }));
+    await until(() => failure !== undefined, 10_000);
+    // Without the message, the node would find out by a probe that the sender is gone.
+    expect(failure.code).toBe('RequestTimeout');
+  });
+
   test('before the reply releases the stream that the reply offers', async () => {
     const aborter = new AbortController();
     beforeReply = () => aborter.abort();
