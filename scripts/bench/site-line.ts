@@ -18,6 +18,7 @@ import { systemClock as clock } from '../../src/base/platform/clock.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { systemRandom as random } from '../../src/base/platform/random.ts';
 import { HttpQuicServer } from '../../src/net/transport/quic/http-over-quic.ts';
+import { joinHostPort } from '../../src/base/core/host-port.ts';
 
 const MIB = 1024 * 1024;
 /** The part size and the number of workers that replication uses. */
@@ -54,7 +55,7 @@ async function send(): Promise<void> {
   const caFile = join(folder, 'ca.pem');
   await writeFile(caFile, await s3AuthorityPem(CLUSTER_KEY));
   const keys = { region: 'here', accessKeyId: 'AKIA', secretAccessKey: 'secret' };
-  const endpoint = `https://${ip}:${port}`;
+  const endpoint = `https://${joinHostPort({ host: ip, port })}`;
   const config = { name: 'there', endpoint, caFile, ...keys, ...(way === 'https' && { quicPort: 0 }) };
   const site = new RemoteSite(config, clock, silentLogger);
   const gate = new TransferGate(clock);

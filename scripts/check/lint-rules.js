@@ -13,6 +13,38 @@ function forbid(messages) {
   };
 }
 
+const HOST = /(host|hostname|address|ip|domain)\b[^.]*$/i;
+const PORT = /port(s?\b|_)/i;
+
+/** Reports a colon after a host or before a port, in a template, a sum of strings or a `join`. */
+const noJoinedAddress = {
+  create(context) {
+    const textOf = (node) => (node === undefined ? '' : context.sourceCode.getText(node));
+    const message = 'Use joinHostPort() of core/host-port, which puts an IPv6 address in brackets.';
+    const report = (node) => context.report({ node, message });
+    return {
+      TemplateLiteral(node) {
+        const joins = node.expressions.some((left, index) => {
+          const between = node.quasis[index + 1].value.raw;
+          const right = node.expressions[index + 1];
+          const isHost = HOST.test(textOf(left)) || node.quasis[index].value.raw.endsWith('://');
+          if (/^\]?:\d/.test(between)) return isHost;
+          if (right === undefined || !/^\]?:$/.test(between)) return false;
+          const isLogin = node.quasis[index + 2].value.raw.startsWith('@');
+          return !isLogin && (isHost || PORT.test(textOf(right)));
+        });
+        if (joins) report(node);
+      },
+      "BinaryExpression[operator='+'][left.right.value=/^\\]?:$/]"(node) {
+        if (PORT.test(textOf(node.right))) report(node);
+      },
+      "CallExpression[callee.property.name='join'][arguments.0.value=':']"(node) {
+        if (PORT.test(textOf(node.callee.object))) report(node);
+      },
+    };
+  },
+};
+
 export default {
   meta: { name: 'predastore' },
   rules: {
@@ -27,6 +59,7 @@ export default {
       "CallExpression[callee.property.name='kill'][arguments.0.object.name='process'][arguments.0.property.name='pid']":
         'Use exitBySignal() of platform/exit, which delivers the output first.',
     }),
+    'no-joined-address': noJoinedAddress,
     'no-unicode-spaces': forbid({
       'CallExpression[callee.property.name=/^(trim|trimStart|trimEnd|normalize)$/]':
         'Use trimmed() of core/text: a byte of "à" is a space to Unicode.',

@@ -2,6 +2,7 @@
 // refused, but its error names the mistake instead of suggesting a wrong secret.
 
 import { S3Error } from '../contracts/s3-errors.ts';
+import { joinHostPort } from '../base/core/host-port.ts';
 
 type Headers = ReadonlyMap<string, string>;
 
@@ -16,7 +17,10 @@ export function hostsWithOtherPort(headers: Headers): readonly string[] {
   const host = headers.get('host') ?? '';
   const name = host.replace(PORT, '');
   const forwarded = /^\d{1,5}$/.exec(headers.get('x-forwarded-port') ?? '') ?? [];
-  const hosts = new Set([name, ...[...forwarded, ...USUAL_PORTS].map((port) => `${name}:${port}`)]);
+  const hosts = new Set([
+    name,
+    ...[...forwarded, ...USUAL_PORTS].map((port) => joinHostPort({ host: name, port })),
+  ]);
   hosts.delete(host);
   return [...hosts];
 }

@@ -11,6 +11,7 @@ import { runningProcess } from '../storage/data-directory/process-record.ts';
 import { ownerOf, type SocketOwner } from './socket-owner.ts';
 import type { Port } from '../base/platform/port-probe.ts';
 import { PassingCondition } from '../base/core/passing-condition.ts';
+import { joinHostPort } from '../base/core/host-port.ts';
 
 export interface ListenerAddress extends Port {
   /** The service that listens at the address. */
@@ -180,8 +181,7 @@ function taken(place: ListenerAddress, owner: SocketOwner | undefined): ListenPr
 }
 
 function nameOf({ host, port, protocol, what }: ListenerAddress): string {
-  const address = isIPv6(host) ? `[${host}]` : host;
-  return `${protocol === 'udp' ? 'UDP ' : ''}${address}:${port} for ${what}`;
+  return `${protocol === 'udp' ? 'UDP ' : ''}${joinHostPort({ host, port })} for ${what}`;
 }
 
 /** The directory with the data of an s3d or of the nats-server that it started. */

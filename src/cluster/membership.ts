@@ -9,7 +9,7 @@ import { isLoopback } from '../base/core/ip-range.ts';
 import { storageNodes, type Config, type StorageNode } from '../contracts/config/config.ts';
 import { PredastoreError } from '../base/core/errors.ts';
 import type { NodeId } from '../base/core/ids.ts';
-import type { MemberTable } from '../metadata/tables/member-table.ts';
+import { formerAddressOf, type MemberTable } from '../metadata/tables/member-table.ts';
 import { slotsOf } from '../storage/placement/spread.ts';
 import type { PeerId } from '../net/transport/transport.ts';
 import type { NodeLocation } from '../storage/shards/client/node-connection.ts';
@@ -44,7 +44,7 @@ export class ClusterMembership {
     const listed = this.#config.nodes.find((node) => node.id === id)?.storage;
     const member = this.#members.list().find((record) => record.id === id);
     // Any other difference is deliberate: this node may reach the others at addresses of its own.
-    const hasMoved = listed && member?.formerAddresses?.includes(`${listed.host}:${listed.port}`);
+    const hasMoved = listed && member?.formerAddresses?.includes(formerAddressOf(listed));
     const address = hasMoved === true ? member : (listed ?? member);
     if (address === undefined || peerId === undefined) return undefined;
     return { address: { host: address.host, port: address.port }, peerId };

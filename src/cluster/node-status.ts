@@ -34,6 +34,7 @@ import type { StatusCache } from './health/status-cache.ts';
 import type { ClusterTime } from './time/cluster-time.ts';
 import type { DeletionGate } from '../objects/deletion-gate.ts';
 import { holdStatusOf } from './health/hold-reports.ts';
+import { joinHostPort } from '../base/core/host-port.ts';
 
 /** Leaves room in a reply's field for the sentence around a reason. */
 const REASON_MAX = 512;
@@ -100,7 +101,7 @@ export async function adminStatusOf(
     node_id: String(self),
     state: stateOf(status, isLeader),
     leader: status.leader,
-    leader_addr: leader === undefined ? '' : `${leader.natsServer.host}:${leader.natsServer.port}`,
+    leader_addr: leader === undefined ? '' : joinHostPort(leader.natsServer),
     // JetStream does not expose its term to clients.
     term: '0',
     commit_index: String(status.lastRevision),

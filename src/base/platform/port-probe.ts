@@ -8,6 +8,7 @@ import { connect, createServer, isIPv6, type Socket as TcpSocket } from 'node:ne
 import { messageOf, systemCodeOf } from '../core/errors.ts';
 import { lagFree, type Timer } from './clock.ts';
 import type { Runtime } from './runtime.ts';
+import { joinHostPort } from '../core/host-port.ts';
 
 const PROBE_TIMEOUT_MS = 3_000;
 /** A full link drops packets. This allows several attempts in the second for which a status waits. */
@@ -43,7 +44,7 @@ export type ProbeRuntime = Pick<Runtime, 'clock' | 'random'>;
 type Finish = (result: ProbeResult) => void;
 
 export function portText({ host, port, protocol }: Port): string {
-  return `${isIPv6(host) ? `[${host}]` : host}:${port}/${protocol}`;
+  return `${joinHostPort({ host, port })}/${protocol}`;
 }
 
 export function probePort(target: Port, runtime: ProbeRuntime): Promise<ProbeResult> {

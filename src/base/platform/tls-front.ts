@@ -22,6 +22,7 @@ import { lagFree } from './clock.ts';
 import { descriptorOf, type ListenAddress } from './listening-socket.ts';
 import { SecuredSocket, type Lender, type Received } from './secured-socket.ts';
 import { TlsFallback } from './tls-fallback.ts';
+import { joinHostPort } from '../core/host-port.ts';
 
 /** `certificate`: the client rejected ours. `closed`: the client hung up during the handshake. */
 export type HandshakeReason = (typeof HANDSHAKE_REASONS)[number];
@@ -220,7 +221,9 @@ export async function openTlsFront(options: FrontOptions, core = nativeCore): Pr
     if (number === undefined) throw error;
     const code = getSystemErrorName(-Number(number));
     const { host, port } = options;
-    throw Object.assign(new Error(`listen ${code}: ${host}:${port}`, { cause: error }), { code });
+    throw Object.assign(new Error(`listen ${code}: ${joinHostPort({ host, port })}`, { cause: error }), {
+      code,
+    });
   }
 }
 

@@ -14,6 +14,7 @@ import { codeText, describeFile, fileDifferences } from './file-differences.ts';
 import type { ClusterLayout } from './cluster-layout.ts';
 import { fileDecidesErasure, machineOf } from './machines.ts';
 import { shellQuoted } from '../../base/core/text.ts';
+import { joinHostPort } from '../../base/core/host-port.ts';
 
 const CONFLICTS_MAX = 100;
 const SENTENCE_CHARACTERS_MAX = 1024;
@@ -111,7 +112,7 @@ function roleConflicts(file: Config, { id, natsServer }: NodeConfig, { nats }: M
 
 function addressConflicts({ id, storage }: NodeConfig, { host, shardPort }: Machine): readonly string[] {
   if (storage === undefined || shardPort === undefined) return [];
-  const [ours, theirs] = [`${storage.host}:${storage.port}`, `${host}:${shardPort}`];
+  const [ours, theirs] = [joinHostPort(storage), joinHostPort({ host, port: shardPort })];
   if (ours === theirs) return [];
   return [`The file lists node ${id} at ${ours}, but that node listens at ${theirs}. Correct the file.`];
 }

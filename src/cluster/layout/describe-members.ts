@@ -8,6 +8,7 @@ import type { NodeRecord, RingMember } from '../../contracts/records.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { ClusterRing } from '../cluster-ring.ts';
+import { joinHostPort } from '../../base/core/host-port.ts';
 
 type Reply = ReplyOf<'AdminMembership'>;
 type Entry = Reply['nodes'][number];
@@ -52,7 +53,7 @@ function publishedBy(
   machine: Machine | undefined,
 ): Pick<Entry, 'address' | 's3_port' | 'disks' | 'capacity_bytes'> {
   return withoutUndefined({
-    address: member === undefined ? '' : `${member.host}:${member.port}`,
+    address: member === undefined ? '' : joinHostPort(member),
     s3_port: (member?.machine ?? machine)?.s3Port,
     disks: member?.disks,
     capacity_bytes: member?.capacityBytes,

@@ -26,6 +26,7 @@ import { greetingAt } from '../nats-server/port-probes.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import { supervise } from '../../base/platform/task.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
+import { joinHostPort } from '../../base/core/host-port.ts';
 
 const ASKING_MS = 3_000;
 /** After a power cut, the other servers still pass requests to the node for a while. */
@@ -163,7 +164,11 @@ export class LayoutExchange {
   }
 
   #connect({ host, port }: PeerAddress): Promise<Bus> {
-    return connectBus({ ...this.#login, servers: [`nats://${host}:${port}`], connectTimeoutMs: 0 });
+    return connectBus({
+      ...this.#login,
+      servers: [`nats://${joinHostPort({ host, port })}`],
+      connectTimeoutMs: 0,
+    });
   }
 
   #adopt(offered: TypeOf<typeof clusterFields> | null): void {

@@ -36,6 +36,7 @@ import {
 } from './member-plan.ts';
 import type { Participant } from './participant.ts';
 import { removeReturnedServer } from './returned-servers.ts';
+import { joinHostPort } from '../../base/core/host-port.ts';
 
 const IDLE_MS = 1_000;
 const STEP_MS = 250;
@@ -309,7 +310,7 @@ export class MetadataMembers {
     const members = natsNodes(layout.config).map((node) => ({
       node: node.id,
       server: natsServerName(node),
-      address: `${node.natsServer.host}:${node.natsServer.port}`,
+      address: joinHostPort(node.natsServer),
       domain: nodes.find(({ id }) => id === node.id)?.domain ?? '',
       role: roleOf(node.id, adding, removing),
       running: replies.get(node.id) !== undefined,

@@ -6,6 +6,7 @@ import { natsNodes, type NatsNode } from '../../contracts/config/config.ts';
 import type { RequestGate } from '../../s3/gateway/request-gate.ts';
 import { natsServerName } from '../nats-server/nats-conf.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
+import { joinHostPort } from '../../base/core/host-port.ts';
 
 /** Running requests get this long to end before the connections move. Longer ones mostly carry bodies. */
 const DRAIN_MS = 1_000;
@@ -23,7 +24,7 @@ export class ServerChoice {
 
   /** In the order in which to try them. */
   readonly urls = (): readonly string[] =>
-    this.#usable().map(({ natsServer: { host, port } }) => `nats://${host}:${port}`);
+    this.#usable().map(({ natsServer: { host, port } }) => `nats://${joinHostPort({ host, port })}`);
 
   /** Whether a connection is down, or reaches a cluster although the layout has one server. */
   get isInDoubt(): boolean {

@@ -11,7 +11,6 @@
 //   4. `sync_interval: always` is set unless the operator explicitly opts out, so JetStream acknowledges a
 //      write only after its fsync.
 
-import { isIPv6 } from 'node:net';
 import { deriveCalloutKeys } from '../../net/bus/logins/callout-keys.ts';
 import { deriveNkey, type DebugRole, type NatsRole } from '../../net/bus/nkey.ts';
 import { natsNodes, type Config, type NatsNode, type NodeConfig } from '../../contracts/config/config.ts';
@@ -22,6 +21,7 @@ import { deriveSecret } from '../../base/platform/master-key.ts';
 import { permissionsConf } from './nats-permissions.ts';
 import { spreadOf } from './stream-replicas.ts';
 import type { CertificateFiles } from '../../net/pki/certificate-files.ts';
+import { joinHostPort } from '../../base/core/host-port.ts';
 
 /** NATS's own default; Spinifex's servers have the same, so everything we send fits both. */
 const MAX_PAYLOAD_BYTES = 1024 * 1024;
@@ -165,7 +165,7 @@ function cluster({ config, node, masterKey, tls, voters }: NatsConfInput): strin
   const password = deriveSecret(masterKey, 'nats route v1').toString('hex');
   const routes = (voters ?? others).map(
     ({ natsServer }) =>
-      `    nats-route://${ROUTE_USER}:${password}@${address(natsServer.host, natsServer.clusterPort)}`,
+      `    ${quoted(`nats-route://${ROUTE_USER}:${password}@${joinHostPort({ host: natsServer.host, port: natsServer.clusterPort })}`)}`,
   );
   return `
 cluster {
@@ -183,7 +183,7 @@ ${routes.join('\n')}
 }
 
 function address(host: string, port: number): string {
-  return isIPv6(host) ? `"[${host}]:${port}"` : `${host}:${port}`;
+  return quoted(joinHostPort({ host, port }));
 }
 
 function quoted(text: string): string {

@@ -29,6 +29,7 @@ import {
   type StopOptions,
 } from '../../storage/data-directory/process-record.ts';
 import { counted } from '../../base/core/amounts.ts';
+import { joinHostPort } from '../../base/core/host-port.ts';
 
 const READY_POLL_MS = 50;
 /** After this many exits before the server was ever ready, the supervisor gives up. */
@@ -233,7 +234,7 @@ export class NatsSupervisor {
       if (this.#isStopping())
         throw new PredastoreError('cancelled', 'shutdown was requested while nats-server was starting');
       if (this.pid !== undefined && (await watch.isSilent(this.pid))) {
-        const silence = `does not answer on ${host}:${port} and has made no progress for ${inSeconds(SILENCE_MAX_MS)} s`;
+        const silence = `does not answer on ${joinHostPort({ host, port })} and has made no progress for ${inSeconds(SILENCE_MAX_MS)} s`;
         throw await this.#unsuitable(silence);
       }
       await clock.sleep(READY_POLL_MS);

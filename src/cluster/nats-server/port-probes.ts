@@ -4,6 +4,7 @@
 import { connect } from 'node:net';
 import { CHANGED_ADDRESS_REMEDY } from '../../contracts/config/address.ts';
 import type { NatsNode } from '../../contracts/config/config.ts';
+import { joinHostPort } from '../../base/core/host-port.ts';
 
 const PROBE_TIMEOUT_MS = 1_000;
 const CONNECT_TIMEOUT_MS = 2_000;
@@ -61,7 +62,7 @@ export async function describeBlockedRoutes(
   const probed = await Promise.all(
     peers.map(async ({ id, natsServer }) => {
       const [host, port] = [natsServer.host, kind === 'route' ? natsServer.clusterPort : natsServer.port];
-      return (await acceptsConnections(host, port)) ? [] : [`node ${id} at ${host}:${port}`];
+      return (await acceptsConnections(host, port)) ? [] : [`node ${id} at ${joinHostPort({ host, port })}`];
     }),
   );
   const blocked = probed.flat();

@@ -14,6 +14,7 @@ import { askReport, askStream } from './recovery-peers.ts';
 import { isServed, type NodeReport, type StreamFacts } from './recovery-rules.ts';
 import { refusal, type Review } from './review.ts';
 import type { PeerAddress } from '../../net/transport/transport.ts';
+import { joinHostPort } from '../../base/core/host-port.ts';
 
 export interface ReviewedPeers {
   readonly layout: ClusterRecord | undefined;
@@ -90,12 +91,12 @@ async function connect(review: Review, config: Config): Promise<{ bus: Bus; owne
     // Without a layout the file may list no server, and the address decides whether it uses TLS.
     const server = { ...settings.node, natsServer: { host, port, clusterPort: port } };
     const login = await loginFor({ ...config, nodes: [...config.nodes, server] });
-    const atServer = { ...login, servers: [`nats://${host.includes(':') ? `[${host}]` : host}:${port}`] };
+    const atServer = { ...login, servers: [`nats://${joinHostPort({ host, port })}`] };
     const outcome = await probeLogin(atServer);
     if (outcome === 'accepted') return { bus: await connectBus(atServer), owner: nodeId(Number(owner)) };
     if (outcome === 'refused')
       throw refusal(
-        `the node at ${host}:${port} does not accept the key in ${keys.clusterKeyFile}`,
+        `the node at ${joinHostPort({ host, port })} does not accept the key in ${keys.clusterKeyFile}`,
         'Restore the key file of its cluster, or check the address',
       );
   }

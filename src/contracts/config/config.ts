@@ -9,6 +9,7 @@ import { isLoopback } from '../../base/core/ip-range.ts';
 import { hostOfUrl } from './address.ts';
 import type { ConfigSource, TomlTable, ValueOf } from './schema.ts';
 import type { CONFIG_FILE } from './settings/config-file.ts';
+import { joinHostPort } from '../../base/core/host-port.ts';
 
 export interface Config extends ValueOf<typeof CONFIG_FILE> {
   /** Warnings for the operator about settings that have no effect or are questionable. */
@@ -89,7 +90,7 @@ export function natsUrls(config: Pick<Config, 'nodes' | 'nats'>): readonly strin
 }
 
 export function natsUrlOf({ natsServer }: NatsNode): string {
-  return `nats://${natsServer.host}:${natsServer.port}`;
+  return `nats://${joinHostPort(natsServer)}`;
 }
 
 /** Whether connections to embedded servers, and between them, are encrypted. */

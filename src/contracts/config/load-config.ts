@@ -27,6 +27,7 @@ import { spinifexNotices } from './spinifex-keys.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import { openTextFile, readSecretFile, textIn } from '../../base/platform/text-file.ts';
 import { counted } from '../../base/core/amounts.ts';
+import { joinHostPort } from '../../base/core/host-port.ts';
 
 /** Configuration files are handwritten, so a larger file is probably the wrong one. */
 const CONFIG_BYTES_MAX = 1024 * 1024;
@@ -244,10 +245,10 @@ function checkListeners({ file, nodes, nats }: Topology): void {
 /** The listen addresses that the file fixes. The S3 endpoint is excluded, because flags can move it. */
 function listenersOf(node: NodeConfig, embedded: boolean): readonly string[] {
   const { storage, natsServer } = node;
-  const stores = storage === undefined ? [] : [`${storage.host}:${storage.port}`];
+  const stores = storage === undefined ? [] : [joinHostPort(storage)];
   if (natsServer === undefined || !embedded) return stores;
   const ports = [natsServer.port, natsServer.clusterPort, natsServer.monitorPort ?? []].flat();
-  return [...stores, ...ports.map((port) => `${natsServer.host}:${port}`)];
+  return [...stores, ...ports.map((port) => joinHostPort({ host: natsServer.host, port }))];
 }
 
 function firstDuplicate(values: readonly string[]): string | undefined {

@@ -16,6 +16,7 @@ import { decodeCluster, decoded, decodeNode, decodeRing, encodeRecord } from '..
 import { CLUSTER_SUBJECT, nodeSubject, RING_SUBJECT, SUCCESSION_SUBJECT } from '../subjects.ts';
 import { compareAndSet, storedAt } from './record-table.ts';
 import { commitAndAwaitView, type TableParts } from './table-parts.ts';
+import { joinHostPort } from '../../base/core/host-port.ts';
 
 const FORMER_ADDRESSES_MAX = 8;
 
@@ -147,14 +148,20 @@ function withPositions(record: NodeRecord): NodeRecord {
   return { ...record, capabilities: [...new Set(record.capabilities).add(POSITIONS_CAPABILITY)] };
 }
 
+/** An entry of `formerAddresses`. */
+export function formerAddressOf({ host, port }: Pick<NodeRecord, 'host' | 'port'>): string {
+  // oxlint-disable-next-line predastore/no-joined-address -- the stored form has no brackets
+  return `${host}:${port}`;
+}
+
 /**
  * The record of a node that starts again keeps its last capacity and remembers its former addresses. At the
  * same address no earlier process can answer for it, so readers may go on asking there.
  */
 function succeeding(last: NodeRecord, record: NodeRecord): NodeRecord {
   const { capacityBytes, disks, diskKinds } = last;
-  const formerAddresses = [...(last.formerAddresses ?? []), `${last.host}:${last.port}`]
-    .filter((address) => address !== `${record.host}:${record.port}`)
+  const formerAddresses = [...(last.formerAddresses ?? []), formerAddressOf(last)]
+    .filter((address) => address !== formerAddressOf(record))
     .slice(-FORMER_ADDRESSES_MAX);
   const isAtSameAddress = last.host === record.host && last.port === record.port;
   return {
@@ -177,7 +184,7 @@ async function requireRestored(
   if (revision < restoredAt && known.host === record.host && known.port === record.port) return;
   throw new PredastoreError(
     'peer-rejected',
-    `node ${record.id} is a member with key ${known.peerId} (at ${known.host}:${known.port}), this process has key ` +
+    `node ${record.id} is a member with key ${known.peerId} (at ${joinHostPort(known)}), this process has key ` +
       `${record.peerId}. If the data directory was restored, restore its key too. If the machine was replaced, ` +
       `run "predastore recover --apply" on it, or "predastore node accept ${record.id}" on another node, and start this node again.`,
   );

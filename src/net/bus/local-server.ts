@@ -6,6 +6,7 @@ import { networkInterfaces } from 'node:os';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { isLoopback } from '../../base/core/ip-range.ts';
 import type { Logger } from '../../base/platform/log.ts';
+import { joinHostPort } from '../../base/core/host-port.ts';
 
 const DEFAULT_PORT = '4222';
 const GREETING_TIMEOUT_MS = 1_200;
@@ -42,7 +43,10 @@ export async function greetingAt({ hostname, port }: URL): Promise<{ id: string;
       /"server_name":"([^"]+)"/.exec(greeting)?.[1],
     ];
     if (id === undefined || name === undefined)
-      throw new PredastoreError('peer-protocol', `${hostname}:${port} is not a NATS server`);
+      throw new PredastoreError(
+        'peer-protocol',
+        `${joinHostPort({ host: hostname, port })} is not a NATS server`,
+      );
     return { id, name };
   } finally {
     socket.destroy();

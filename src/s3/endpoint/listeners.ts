@@ -20,6 +20,7 @@ import { HandshakeFailures } from '../gateway/handshake-failures.ts';
 import { CONNECTIONS_MAX, type Listener, type ListenOptions } from '../gateway/listener.ts';
 import type { SiteRouter } from '../gateway/operation.ts';
 import type { RequestGate } from '../gateway/request-gate.ts';
+import { joinHostPort } from '../../base/core/host-port.ts';
 
 const MAIN_SETTING = '[s3] port';
 const PLAIN_SETTING = '[s3] http_port';
@@ -164,7 +165,7 @@ export class Listeners {
     } catch (error) {
       if (systemCodeOf(error) !== 'EADDRINUSE') throw error;
       const who = 'another program or another node on this machine is listening there';
-      const problem = `${setting}: ${host}:${port} is taken: ${who}`;
+      const problem = `${setting}: ${joinHostPort({ host, port })} is taken: ${who}`;
       throw new PredastoreError(
         'internal',
         `${problem}. Give each one an address or a port of its own.`,

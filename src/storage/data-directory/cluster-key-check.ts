@@ -17,6 +17,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import { settled } from '../../base/platform/task.ts';
 import { natsAuthorityPem } from '../../net/pki/nats-certificates.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import { joinHostPort } from '../../base/core/host-port.ts';
 
 const LOOK_INTERVAL_MS = 1_500;
 /**
@@ -89,7 +90,7 @@ async function findKeyMismatch(
     if (ended.aborted) return new Promise(() => undefined);
     const answers = await Promise.all(
       others.map(async ({ id, natsServer: { host, port } }) => {
-        const answer = await probeLogin({ ...login, servers: [`nats://${host}:${port}`] });
+        const answer = await probeLogin({ ...login, servers: [`nats://${joinHostPort({ host, port })}`] });
         return { id, answer };
       }),
     );

@@ -34,11 +34,12 @@ import {
   type JoinRequest,
   type ProbeReply,
 } from '../join-protocol.ts';
-import { digestOf, endpointText } from '../tokens/join-token.ts';
+import { digestOf } from '../tokens/join-token.ts';
 import { claimsOf, CREATE_ANOTHER, withClaim, type ClusterFacts } from '../tokens/token-rules.ts';
 import type { EnrollmentParts } from './enrollment-parts.ts';
 import { collectNodeFiles, encodedFile } from './node-files.ts';
 import { portPlanOf, probeMachine } from './port-tests.ts';
+import { joinHostPort } from '../../../base/core/host-port.ts';
 
 /** `sender` is the address that the request came from. */
 export async function admitMachine(
@@ -171,7 +172,7 @@ function requireUsableAddress({ nodes }: Config, { host, shardPort, s3Port }: Ow
     const isS3Address = gateway?.host === host && gateway.port === s3Port;
     const taken = isShardAddress ? storage : isS3Address && gateway;
     if (taken === false) continue;
-    const address = endpointText(taken);
+    const address = joinHostPort(taken);
     const remedy = `Choose another --address or other ports, or remove node ${id} first if this machine replaces it`;
     throw invalidRequest(`${address} belongs to node ${id}. ${remedy}.`);
   }

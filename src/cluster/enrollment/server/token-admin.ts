@@ -9,7 +9,7 @@ import { JOIN_ENDPOINTS_MAX, type StoredJoinToken } from '../../../contracts/joi
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { fingerprintOf } from '../join-protocol.ts';
-import { endpointText, type Endpoint } from '../tokens/join-token.ts';
+import { type Endpoint } from '../tokens/join-token.ts';
 import {
   claimsOf,
   stateOf,
@@ -20,6 +20,7 @@ import {
 } from '../tokens/token-rules.ts';
 import type { EnrollmentParts } from './enrollment-parts.ts';
 import { collectNodeFiles } from './node-files.ts';
+import { joinHostPort } from '../../../base/core/host-port.ts';
 
 type TokenReport = ReplyOf<'AdminJoinTokens'>['tokens'][number];
 
@@ -89,7 +90,7 @@ function joinEndpointsOf({ nodes, s3, hostEntries, file }: Config, self: NodeId)
     if (gateway === undefined || (isLoopback(gateway.host) && !isLoopback(host))) return [];
     return [{ host: isWildcard(gateway.host) ? host : gateway.host, port: gateway.port }];
   });
-  const distinct = new Map(endpoints.map((endpoint) => [endpointText(endpoint), endpoint]));
+  const distinct = new Map(endpoints.map((endpoint) => [joinHostPort(endpoint), endpoint]));
   if (distinct.size > 0) return [...distinct.values()].slice(0, JOIN_ENDPOINTS_MAX);
   throw invalidRequest(
     `no S3 endpoint listens on an address that other machines reach. Change [s3] host, ${manually}.`,

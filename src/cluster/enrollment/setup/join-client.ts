@@ -27,8 +27,9 @@ import {
   type JoinRequest,
   type ProbeReply,
 } from '../join-protocol.ts';
-import { endpointText, type Endpoint, type JoinToken } from '../tokens/join-token.ts';
+import { type Endpoint, type JoinToken } from '../tokens/join-token.ts';
 import { CREATE_ANOTHER, timeText } from '../tokens/token-rules.ts';
+import { joinHostPort } from '../../../base/core/host-port.ts';
 
 const CONNECT_TIMEOUT_MS = 10_000;
 /** The node may have to wait for an election of the metadata leader. */
@@ -116,7 +117,7 @@ export class JoinClient {
     const certificateSha256 = certificateSha256Of(socket);
     const localAddress = plainAddress(socket.localAddress ?? '');
     const response = await this.#send(socket, endpoint);
-    const name = endpointText(endpoint);
+    const name = joinHostPort(endpoint);
     if (response.status === 404) throw rejected(this.#unknownTokenText(name));
     const endorsement = documentOf(name, response, endorsementFields);
     if (!isPinned(endorsement.ca, this.#token.caSha256))
@@ -143,7 +144,7 @@ export class JoinClient {
     check: Check<T>,
     localAddress?: string,
   ): Promise<T> {
-    const name = endpointText(endpoint);
+    const name = joinHostPort(endpoint);
     const socket = await openConnection(endpoint, localAddress);
     if (certificateSha256Of(socket) !== certificateSha256) {
       socket.destroy();
@@ -159,7 +160,7 @@ export class JoinClient {
   }
 
   async #send(socket: TLSSocket, endpoint: Endpoint, body?: string): Promise<TextResponse> {
-    const url = new URL(`https://${endpointText(endpoint)}${JOIN_PATH}${this.#token.id}`);
+    const url = new URL(`https://${joinHostPort(endpoint)}${JOIN_PATH}${this.#token.id}`);
     const options = { createConnection: () => socket, timeout: REPLY_TIMEOUT_MS };
     socket.setTimeout(REPLY_TIMEOUT_MS);
     try {
@@ -190,7 +191,7 @@ function openConnection(endpoint: Endpoint, localAddress?: string): Promise<TLSS
       reject(
         new PredastoreError(
           'peer-unreachable',
-          `${endpointText(endpoint)}: ${messageOf(error).trim()}`,
+          `${joinHostPort(endpoint)}: ${messageOf(error).trim()}`,
           error,
         ),
       );

@@ -17,11 +17,12 @@ import { generateNodeKey, loadNodeKey } from '../../../net/transport/node-key.ts
 import { requestForEmptyDirectory } from '../../node-recovery/recovery-request.ts';
 import { NODE_FILES } from '../installed-node.ts';
 import { fingerprintOf, ROLES_NEED_FINALIZE, sha256Of, type JoinRequest } from '../join-protocol.ts';
-import { endpointText, type Endpoint, type JoinToken } from '../tokens/join-token.ts';
+import { type Endpoint, type JoinToken } from '../tokens/join-token.ts';
 import { requireFreeListeners } from './first-node.ts';
 import { JoinClient, type JoinClock } from './join-client.ts';
 import type { NodeSetup } from './node-setup.ts';
 import { requireOpenPorts } from './port-check.ts';
+import { joinHostPort } from '../../../base/core/host-port.ts';
 
 /** The cluster chooses what is undefined. */
 export interface JoiningNode {
@@ -87,6 +88,6 @@ async function requireNats(servers: readonly Endpoint[]): Promise<void> {
   if (servers.length === 0 || results.some(({ kind }) => kind === 'open')) return;
   throw new PredastoreError(
     'peer-unreachable',
-    `this machine reaches no NATS server of the cluster (${servers.map(endpointText).join(', ')}). Allow that TCP port in the firewall, then repeat the command.`,
+    `this machine reaches no NATS server of the cluster (${servers.map(joinHostPort).join(', ')}). Allow that TCP port in the firewall, then repeat the command.`,
   );
 }

@@ -8,10 +8,10 @@
 // Invariant: no error message contains any part of the text of a token.
 
 import { createHash, createHmac } from 'node:crypto';
-import { isIPv6 } from 'node:net';
 import { configRefusal, PredastoreError } from '../../../base/core/errors.ts';
 import { deriveSecret } from '../../../base/platform/master-key.ts';
 import type { Random } from '../../../base/platform/random.ts';
+import { joinHostPort } from '../../../base/core/host-port.ts';
 
 const PREFIX = 'pdjoin1_';
 const TOKEN_IN_TEXT = /pdjoin(\d+)_([\w-]*)/;
@@ -63,14 +63,10 @@ export function digestOf(
   return createHmac('sha256', tokenKey).update(covered.join('\n')).digest('hex');
 }
 
-export function endpointText({ host, port }: Endpoint): string {
-  return `${isIPv6(host) ? `[${host}]` : host}:${port}`;
-}
-
 export function encodeJoinToken({ id, secret, caSha256, expiresMs, endpoints }: JoinToken): string {
   const expiry = Buffer.alloc(EXPIRY_BYTES);
   expiry.writeUIntBE(expiresMs, 0, EXPIRY_BYTES);
-  const addresses = Buffer.from(endpoints.map(endpointText).join(','));
+  const addresses = Buffer.from(endpoints.map(joinHostPort).join(','));
   const content = Buffer.concat([Buffer.from(id + secret + caSha256, 'hex'), expiry, addresses]);
   return PREFIX + Buffer.concat([content, checksumOf(content)]).toString('base64url');
 }

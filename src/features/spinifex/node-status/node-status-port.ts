@@ -10,13 +10,13 @@ import type { Runtime } from '../../../base/platform/runtime.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import { nativeCore } from '../../../base/native/addon.ts';
 import { natsServerName } from '../../../cluster/nats-server/nats-conf.ts';
-import { endpointText } from '../../../cluster/enrollment/tokens/join-token.ts';
 import { watchCertificateFiles, type ServedCertificate } from '../../../net/pki/served-certificate.ts';
 import { nativeCoreProblem } from '../../../base/platform/native-status.ts';
 import { DONE, Task } from '../../../base/platform/task.ts';
-import { resolveHost } from '../../../net/transport/quic/quic-core.ts';
 import { LeaderCheck, type LeaderObserver } from './leader-check.ts';
 import { StatusServer } from './status-server.ts';
+import { joinHostPort } from '../../../base/core/host-port.ts';
+import { resolveHost } from '../../../base/platform/host-addresses.ts';
 
 const REOPEN_INTERVAL_MS = 5_000;
 
@@ -111,7 +111,7 @@ export class NodeStatusPort {
       return 'done';
     } catch (error) {
       const remedy = `Check bind_addr and tls_cert, and stop any other program on that port (\`ss -lunp 'sport = :${port}'\` names it). The node keeps trying`;
-      this.#report(`UDP ${endpointText({ host, port })} cannot be opened (${messageOf(error)}). ${remedy}`);
+      this.#report(`UDP ${joinHostPort({ host, port })} cannot be opened (${messageOf(error)}). ${remedy}`);
       return 'retry';
     }
   }
@@ -172,7 +172,7 @@ export class NodeStatusPort {
     if (listed?.metaRole === undefined) return undefined;
     return {
       id: listed.metaRole.id,
-      address: endpointText({ host: listed.host, port: listed.metaRole.port }),
+      address: joinHostPort({ host: listed.host, port: listed.metaRole.port }),
     };
   }
 }

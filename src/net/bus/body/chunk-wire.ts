@@ -35,6 +35,7 @@ import { LoginQueues } from '../logins/login-queues.ts';
 import { ReadPacer } from '../read-pacer.ts';
 import { HEADER } from '../rpc/envelope.ts';
 import { ChunkFilter, type ChunkPiece } from './chunk-filter.ts';
+import { joinHostPort } from '../../../base/core/host-port.ts';
 
 const LINE_END = Buffer.from('\r\n');
 const PING = `NATS/1.0\r\n${HEADER.stream}: ping\r\n\r\n`;
@@ -153,7 +154,7 @@ class WiredTransport extends NodeTransport {
     const current = options.current?.();
     if (current === undefined) return super.connect(server, options);
     const { skipOnce, greetingTimeoutMs } = current;
-    const address = `${server.hostname}:${server.port}`;
+    const address = joinHostPort({ host: server.hostname, port: server.port });
     const silent = (): Error => new PredastoreError('peer-unreachable', `${address} does not answer`);
     current.skipOnce = undefined;
     if (address === skipOnce) throw silent();

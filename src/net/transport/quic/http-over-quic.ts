@@ -10,10 +10,12 @@ import { QuicRole, type NativeCore } from '../../../base/native/addon.ts';
 import { within, type Clock, type Timer } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { supervise } from '../../../base/platform/task.ts';
-import { resolveHost, CoreEndpoint, numbersOf, type CoreConnection } from './quic-core.ts';
+import { CoreEndpoint, numbersOf, type CoreConnection } from './quic-core.ts';
 import type { QuicLimits } from './quic-library.ts';
 import { openPipeWithin } from '../framing/raw-pipe.ts';
 import { QuicSocket } from './quic-socket.ts';
+import { joinHostPort } from '../../../base/core/host-port.ts';
+import { resolveHost } from '../../../base/platform/host-addresses.ts';
 
 const ALPN = 'predastore-http/1.1';
 const LIMITS: QuicLimits = {
@@ -176,7 +178,8 @@ export class HttpQuicClient {
   async connect(limitMs: number): Promise<{ readonly lost: Promise<void> }> {
     const { host, port, clock } = this.#options;
     const dialling = this.#endpoint.dial(this.#ip, port, host);
-    const late = (): Error => new PredastoreError('peer-unreachable', `no answer from ${host}:${port}/udp`);
+    const late = (): Error =>
+      new PredastoreError('peer-unreachable', `no answer from ${joinHostPort({ host, port })}/udp`);
     let connection: CoreConnection;
     try {
       connection = await within(clock, limitMs, dialling, late);

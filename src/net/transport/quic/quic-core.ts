@@ -5,8 +5,7 @@
 // Invariant:
 //   Q1. When a connection ends, each of its pipes receives `failed` once and no further event.
 
-import { lookup } from 'node:dns/promises';
-import { isIP, isIPv6 } from 'node:net';
+import { isIPv6 } from 'node:net';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import { TRANSPORT_FRAME_BYTES_MAX } from '../../../base/core/limits.ts';
@@ -70,11 +69,6 @@ export class CoreQuic implements QuicLibrary {
     this.#certificate ??= certifyForQuic(this.#nodeKey);
     return this.#certificate;
   }
-}
-
-/** Resolves a host name, because QUIC endpoints take only IP addresses. */
-export async function resolveHost(host: string): Promise<string> {
-  return isIP(host) === 0 ? (await lookup(host)).address : host;
 }
 
 /** Encodes the limits for the core. */

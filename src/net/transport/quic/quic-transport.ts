@@ -27,7 +27,7 @@ import { ChannelPool } from '../framing/channel-pool.ts';
 import { nativeCore } from '../../../base/native/addon.ts';
 import { OpenEndpoints, requireExpected, type AdapterOptions } from '../adapter.ts';
 import { AddonQuic } from './quic-addon.ts';
-import { resolveHost, CoreQuic } from './quic-core.ts';
+import { CoreQuic } from './quic-core.ts';
 import type { QuicConnection, QuicLibrary, QuicLimits, QuicServer } from './quic-library.ts';
 import { openPipeWithin, type RawPipe } from '../framing/raw-pipe.ts';
 import type {
@@ -40,6 +40,8 @@ import type {
   TransportListener,
 } from '../transport.ts';
 import { PassingCondition } from '../../../base/core/passing-condition.ts';
+import { joinHostPort } from '../../../base/core/host-port.ts';
+import { resolveHost } from '../../../base/platform/host-addresses.ts';
 
 /** Above our credit, so that a write never blocks on the stream's window and can always be reset. */
 const STREAM_WINDOW_BYTES = 8 * MIB;
@@ -93,7 +95,7 @@ class QuicTransport implements Transport {
     try {
       server = await this.#library.listen(ip, address.port);
     } catch (error) {
-      const where = `${address.host}:${address.port}`;
+      const where = joinHostPort(address);
       throw new PassingCondition(`cannot listen on UDP ${where}: ${messageOf(error)}`, error);
     }
     const acceptor = new ChannelAcceptor({ ...this.#options, onStream });
@@ -104,7 +106,7 @@ class QuicTransport implements Transport {
 
   async connect(address: PeerAddress, expected: PeerId): Promise<TransportConnection> {
     const dialling = this.#dial(address);
-    const where = `${address.host}:${address.port}`;
+    const where = joinHostPort(address);
     const late = (): Error => new PredastoreError('peer-unreachable', `no answer from ${where}`);
     let raw: QuicConnection;
     try {

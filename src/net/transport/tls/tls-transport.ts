@@ -37,6 +37,7 @@ import type {
 import type { RawPipe, RawSink } from '../framing/raw-pipe.ts';
 import { ED25519_SPKI_PREFIX, certificateFieldsOf, peerIdOf, type NodeKey } from '../node-key.ts';
 import { PassingCondition } from '../../../base/core/passing-condition.ts';
+import { joinHostPort } from '../../../base/core/host-port.ts';
 
 const ALPN = 'predastore-shard/1';
 /**
@@ -116,7 +117,7 @@ export class TlsTransport implements Transport {
 
   async #dial(address: PeerAddress, expected: PeerId): Promise<TlsPipe> {
     const options = { ...(await this.#tlsOptions()), host: address.host, port: address.port };
-    const socket = await this.#handshake(options, `${address.host}:${address.port}`);
+    const socket = await this.#handshake(options, joinHostPort(address));
     try {
       if (socket.alpnProtocol !== ALPN)
         throw new PredastoreError('peer-protocol', `the peer does not speak ${ALPN}`);
@@ -212,7 +213,7 @@ class TlsListener implements TransportListener {
 function listening(server: Server, address: PeerAddress): Promise<void> {
   return new Promise((resolve, reject) => {
     const failed = (error: Error): void => {
-      const where = `${address.host}:${address.port}`;
+      const where = joinHostPort(address);
       reject(new PassingCondition(`cannot listen on TCP ${where}: ${messageOf(error)}`, error));
     };
     server.once('error', failed);

@@ -11,6 +11,7 @@ import type { Config } from '../../../contracts/config/config.ts';
 import { probeEndpoint, READY_PATH } from '../local/endpoint-probe.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import type { NodeCalls } from './node-calls.ts';
+import { joinHostPort } from '../../../base/core/host-port.ts';
 
 const KEY = 's3.public_endpoint';
 /** NAME.NAMESPACE.svc, with or without the domain of the Kubernetes cluster. */
@@ -41,7 +42,7 @@ export async function findServiceEndpoint(access: ClusterAccess): Promise<Public
   const name = config?.s3.fileDomains.find((domain) => SERVICE_NAME.test(domain));
   const [port] = s3PortsOf(config);
   if (config === undefined || name === undefined || port === undefined) return undefined;
-  const url = new URL(`${config.s3.tls ? 'https' : 'http'}://${name}:${port}`);
+  const url = new URL(`${config.s3.tls ? 'https' : 'http'}://${joinHostPort({ host: name, port })}`);
   const found = await withCertificateAdvice(access, url);
   const note = `The endpoint is the Kubernetes Service, with the port of the pods. If clients need another URL: predastore config set ${KEY} URL`;
   return { ...found, notes: [note, ...found.notes] };

@@ -5,6 +5,7 @@ import { isWildcard } from '../../../contracts/config/address.ts';
 import type { Config, NodeConfig } from '../../../contracts/config/config.ts';
 import { errorOf, messageOf, systemCodeOf } from '../../../base/core/errors.ts';
 import { fetchText, UnansweredError, type HttpOptions } from '../../../net/outbound/http.ts';
+import { joinHostPort } from '../../../base/core/host-port.ts';
 
 /** The path of the readiness probe. */
 export const READY_PATH = '/-/readyz';
@@ -42,9 +43,7 @@ export function endpointOf(
   if (gateway === undefined) return undefined;
   // A listener on every address is reached at that of its node.
   const dialled = isWildcard(gateway.host) ? host : gateway.host;
-  // `isIPv6` would compile a regular expression for 13 ms. No other host has a colon.
-  const shown = dialled.includes(':') ? `[${dialled}]` : dialled;
-  return `${s3.tls ? 'https' : 'http'}://${shown}:${gateway.port}`;
+  return `${s3.tls ? 'https' : 'http'}://${joinHostPort({ host: dialled, port: gateway.port })}`;
 }
 
 export interface ProbePlan {

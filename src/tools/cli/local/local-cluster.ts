@@ -26,6 +26,7 @@ import {
   writeRecord,
 } from '../../../storage/data-directory/process-record.ts';
 import { requireStartupSpace } from '../../../storage/data-directory/startup-space.ts';
+import { joinHostPort } from '../../../base/core/host-port.ts';
 
 type ReadinessTest = (id: NodeId) => Promise<boolean>;
 
@@ -270,7 +271,7 @@ export class LocalCluster {
         if (unrecorded.has(id) || (await this.pidOf(id)) !== undefined) return undefined;
         if (gateway === undefined || !(await acceptsConnections(gateway.host, gateway.port)))
           return undefined;
-        return `node ${id}: a process of which there is no record listens on ${gateway.host}:${gateway.port}. Find it with: ss -ltnp 'sport = :${gateway.port}'`;
+        return `node ${id}: a process of which there is no record listens on ${joinHostPort(gateway)}. Find it with: ss -ltnp 'sport = :${gateway.port}'`;
       }),
     );
     return found.filter((line) => line !== undefined);

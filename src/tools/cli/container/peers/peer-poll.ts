@@ -10,11 +10,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { systemCodeOf } from '../../../../base/core/errors.ts';
 import type { Runtime } from '../../../../base/platform/runtime.ts';
-import { endpointText } from '../../../../cluster/enrollment/tokens/join-token.ts';
 import { ensureCertificates } from '../../../../net/pki/certificates.ts';
 import { openS3Authority, pemOf } from '../../../../net/pki/s3-authority.ts';
 import { listenWhileWaiting } from '../../../../s3/gateway/waiting-listener.ts';
 import { probeEndpoint, READY_PATH } from '../../local/endpoint-probe.ts';
+import { joinHostPort } from '../../../../base/core/host-port.ts';
 
 /** Begins the reason of `/-/readyz`. Peers of other releases compare it, so it must not change. */
 const EMPTY_VOLUME = 'the volume holds no node yet';
@@ -58,7 +58,7 @@ export async function openPeerPoll(
     .finally(() => rm(directory, { recursive: true }));
 
   const probe = async (host: string, names: readonly string[]): Promise<PeerReport> => {
-    const endpoint = `https://${endpointText({ host, port })}`;
+    const endpoint = `https://${joinHostPort({ host, port })}`;
     const outcome = await probeEndpoint({ endpoint, path: READY_PATH, ca, names });
     if (outcome.kind === 'silent') return { host, state: 'unknown' };
     const isEmpty = outcome.kind === 'answer' && outcome.body.startsWith(EMPTY_VOLUME);
