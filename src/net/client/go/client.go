@@ -198,13 +198,9 @@ func receiveResult(ctx context.Context, exchange *exchange, reply *nats.Msg) ([]
 	return result, err
 }
 
-func (c *Client) hasAccount() bool {
-	return c.options.AccountID != "" || c.options.Credentials != nil || c.subjects != "s3."
-}
-
 // newIdempotencyKey returns "" for an anonymous client, because keys belong to accounts.
 func (c *Client) newIdempotencyKey() string {
-	if !c.hasAccount() {
+	if c.options.AccountID == "" && c.options.Credentials == nil && c.subjects == "s3." {
 		return ""
 	}
 	return rand.Text()

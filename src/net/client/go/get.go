@@ -19,6 +19,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -115,8 +116,9 @@ type download struct {
 	inline []byte
 	stream *receiver
 
-	piece []byte
-	err   *Error
+	piece    []byte
+	err      *Error
+	isClosed atomic.Bool
 }
 
 func (c *Client) newDownload(ctx context.Context, input GetObjectInput) *download {
@@ -182,6 +184,9 @@ func (d *download) fetchOnce(req request) (*GetObjectOutput, *Error) {
 }
 
 func (d *download) Read(p []byte) (int, error) {
+	if d.isClosed.Load() {
+		return 0, local("RequestCanceled", "the body is closed", context.Canceled)
+	}
 	for len(d.piece) == 0 {
 		if d.err != nil {
 			return 0, d.err
@@ -200,6 +205,7 @@ func (d *download) Read(p []byte) (int, error) {
 }
 
 func (d *download) Close() error {
+	d.isClosed.Store(true)
 	d.cancel()
 	return nil
 }

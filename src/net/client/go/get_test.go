@@ -107,6 +107,8 @@ func TestEveryKindOfDownloadIsVerified(t *testing.T) {
 					t.Fatalf("%s: %v, then %v", each.input.Key, err, end)
 				}
 				output.Body.Close()
+				_, err = io.ReadAll(output.Body)
+				expectCode(t, err, "RequestCanceled")
 			}
 		}
 	}

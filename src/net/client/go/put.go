@@ -6,12 +6,13 @@ package predastore
 
 import (
 	"context"
+	"errors"
 	"strings"
 )
 
 // PutObject stores an object. A Body that can seek, or is smaller than Options.PartSize, is sent in one
 // request. Any other becomes a multipart upload, or is first copied to a temporary file if the input
-// asks for something that parts cannot do. If ctx ends while a Read of such a Body blocks, PutObject
+// or the caller's permissions rule parts out. If ctx ends while a Read of such a Body blocks, PutObject
 // returns without waiting for it.
 func (c *Client) PutObject(ctx context.Context, input *PutObjectInput) (*PutObjectOutput, error) {
 	parameters := valueOf(input)
@@ -25,9 +26,13 @@ func (c *Client) PutObject(ctx context.Context, input *PutObjectInput) (*PutObje
 		if err := req.prepare(); err != nil {
 			return nil, err
 		}
-		// Only an account can begin a multipart upload.
-		if c.hasAccount() && fitsParts(&parameters, req.document) {
-			return c.putParts(ctx, &parameters, req.document, parts)
+		if fitsParts(&parameters, req.document) {
+			output, err := c.putParts(ctx, &parameters, req.document, parts)
+			// A caller may be allowed one PutObject but no parts: an anonymous one, one without kms:Decrypt, or
+			// one whose policy demands a condition. That shows while the first part is still in memory.
+			if !errors.Is(err, ErrAccessDenied) || parts.total > int64(len(parts.buffer)) {
+				return output, err
+			}
 		}
 		var release func()
 		if body, release, err = parts.spool(ctx); err != nil {

@@ -217,3 +217,18 @@ func TestACompletionOmitsWhatAnEarlierReleaseRefuses(t *testing.T) {
 	must(t, err)
 	expectEqual(t, fmt.Sprint(keys), "[once once once]")
 }
+
+func TestAStreamNeedsOnlyThePermissionOfOnePutObject(t *testing.T) {
+	b, data := sharedBucket(t), randomBytes(minPartSize+1)
+	policy := `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::` + b.name + `/open"}]}`
+	_, err := b.DeletePublicAccessBlock(t.Context(), &DeletePublicAccessBlockInput{Bucket: b.name})
+	must(t, err)
+	_, err = b.PutBucketPolicy(t.Context(), &PutBucketPolicyInput{Bucket: b.name, Policy: policy})
+	must(t, err)
+	anonymous := clientOn(t, b.inbox.conn, Options{PartSize: minPartSize})
+	_, err = anonymous.PutObject(t.Context(), &PutObjectInput{Bucket: b.name, Key: "open", Body: unseekable(data)})
+	must(t, err)
+	b.expectBody(b.open("open", ""), data)
+	_, err = anonymous.PutObject(t.Context(), &PutObjectInput{Bucket: b.name, Key: "closed", Body: unseekable(data)})
+	expectCode(t, err, "AccessDenied")
+}
