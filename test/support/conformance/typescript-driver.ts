@@ -1,0 +1,87 @@
+// Drives the TypeScript client. drivers.ts describes the interface.
+
+import { createHash } from 'node:crypto';
+import { createReadStream, readFileSync, statSync } from 'node:fs';
+import { connectStore, optionsFrom, S3Error } from '../../../src/net/client/index.ts';
+
+export async function startTypeScriptDriver(variables) {
+  const store = await connectStore({ ...optionsFrom(variables), partSizeBytes: 5 << 20 });
+  return {
+    start: (operation, input, options = {}) => new Call(store, operation, input, options),
+    close: () => store.close(),
+  };
+}
+
+class Call {
+  done;
+  #controller = new AbortController();
+  #digest = createHash('md5');
+  #lengthBytes = 0;
+  #noteStall;
+  #stall = new Promise((resolve) => (this.#noteStall = resolve));
+  #body;
+  #pieces;
+
+  constructor(store, operation, input, { body, idempotencyKey, isCancelled }) {
+    if (isCancelled) this.cancel();
+    const method = store[operation[0].toLowerCase() + operation.slice(1)];
+    const options = { signal: this.#controller.signal, idempotencyKey };
+    this.done = method({ ...(body && this.#bodyOf(body)), ...input }, options).then(
+      ({ Body, Warnings, ...output }) => {
+        this.#body = Body;
+        return { output, warnings: Warnings, verification: Body?.verification };
+      },
+      (error) => ({ error: describe(error) }),
+    );
+  }
+
+  async read(bytes = Infinity) {
+    let error;
+    try {
+      this.#pieces ??= this.#body[Symbol.asyncIterator]();
+      for (const end = this.#lengthBytes + bytes; this.#lengthBytes < end;) {
+        const { done, value } = await this.#pieces.next();
+        if (done) break;
+        this.#lengthBytes += value.length;
+        this.#digest.update(value);
+      }
+    } catch (failure) {
+      error = describe(failure);
+    }
+    return { lengthBytes: this.#lengthBytes, md5: this.#digest.copy().digest('hex'), error };
+  }
+
+  readAgain() {
+    this.#pieces = undefined;
+    return this.read();
+  }
+
+  cancel() {
+    this.#controller.abort();
+  }
+
+  close() {
+    return (this.#pieces ?? this.#body[Symbol.asyncIterator]()).return();
+  }
+
+  stalled() {
+    return this.#stall;
+  }
+
+  #bodyOf({ file, kind, then }) {
+    if (kind === 'bytes') return { Body: readFileSync(file) };
+    if (kind === 'file') return { Body: createReadStream(file), ContentLength: statSync(file).size };
+    return { Body: this.#stream(file, then) };
+  }
+
+  async *#stream(file, then) {
+    yield* createReadStream(file);
+    if (then === 'fail') throw new Error('the source failed');
+    if (then === 'stall') await new Promise(() => this.#noteStall());
+  }
+}
+
+function describe(error) {
+  if (!(error instanceof S3Error)) return { code: 'untyped', message: String(error) };
+  return { code: error.code, message: error.message, outcomeUnknown: error.outcomeUnknown };
+}
