@@ -245,6 +245,8 @@ describe('a policy is public', () => {
     [{ Principal: { AWS: ACCOUNT } }, false],
     [{ Condition: { IpAddress: { 'aws:SourceIp': '192.0.2.0/24' } } }, false],
     [{ Condition: { IpAddress: { 'aws:SourceIp': '0.0.0.0/0' } } }, true],
+    [{ Condition: { IpAddress: { 'aws:SourceIp': '::ffff:0:0/96' } } }, true],
+    [{ Condition: { IpAddress: { 'aws:SourceIp': '::ffff:10.0.0.0/104' } } }, false],
     [{ Condition: { NotIpAddress: { 'aws:SourceIp': '192.0.2.0/24' } } }, true],
     [{ Condition: { StringEquals: { 'aws:PrincipalAccount': ACCOUNT } } }, false],
     [{ Condition: { StringLike: { 'aws:PrincipalArn': 'arn:aws:iam::*' } } }, true],
