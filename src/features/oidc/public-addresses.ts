@@ -5,15 +5,21 @@
 // differently for the check and for the request.
 // Source: https://www.iana.org/assignments/iana-ipv4-special-registry and iana-ipv6-special-registry.
 
-import { lookup, type LookupAddress } from 'node:dns';
+import type { LookupAddress } from 'node:dns';
+import { lookup } from 'node:dns/promises';
 import { isIP, isIPv4, type LookupFunction } from 'node:net';
 import { PredastoreError } from '../../base/core/errors.ts';
-import { parseIpRange, type IpRange } from '../../base/core/ip-range.ts';
+import { embeddedIpv4, parseIpRange, plainAddress, type IpRange } from '../../base/core/ip-range.ts';
+import { machineAddresses, type MachineAddress } from '../../cluster/layout/machine-address.ts';
 
 const rangesOf = (...lines: readonly string[]): readonly IpRange[] =>
   lines.flatMap((line) => line.split(' ')).flatMap((range) => parseIpRange(range) ?? []);
 
 const GLOBAL_IPV6 = rangesOf('2000::/3');
+/** A network without IPv4 reaches IPv4 hosts at these addresses (RFC 6052). */
+const NAT64 = rangesOf('64:ff9b::/96');
+/** The size of an IPv6 subnet. An address from DHCPv6, or that of a pod, often has a longer prefix. */
+const SUBNET_BITS = 64;
 /** The IPv6 ranges include the tunnels that carry an IPv4 address. */
 const SPECIAL = rangesOf(
   '0.0.0.0/8 10.0.0.0/8 100.64.0.0/10 127.0.0.0/8 169.254.0.0/16 172.16.0.0/12 192.0.0.0/24 192.0.2.0/24',
@@ -24,7 +30,27 @@ const SPECIAL = rangesOf(
 /** @internal */
 export function isPublicAddress(address: string): boolean {
   const isIn = (ranges: readonly IpRange[]): boolean => ranges.some((range) => range.contains(address));
+  if (isIn(NAT64)) return isPublicAddress(embeddedIpv4(plainAddress(address)));
   return (isIPv4(address) || isIn(GLOBAL_IPV6)) && !isIn(SPECIAL);
+}
+
+/**
+ * The addresses of a host that a request may use: none unless all are public. With IPv6, internal hosts have
+ * public addresses too, so those in the subnets of this machine are left out.
+ *
+ * @internal
+ */
+export function permittedAddresses<Entry extends Pick<LookupAddress, 'address'>>(
+  found: readonly Entry[],
+  ofMachine: () => readonly Pick<MachineAddress, 'family' | 'cidr'>[] = machineAddresses,
+): Entry[] {
+  if (!found.every(({ address }) => isPublicAddress(address))) return [];
+  if (found.every(({ address }) => isIPv4(address))) return [...found];
+  const subnets = ofMachine().flatMap(({ family, cidr }) => {
+    if (family !== 'IPv6' || cidr === null) return [];
+    return rangesOf(cidr.replace(/\d+$/, (bits) => String(Math.min(Number(bits), SUBNET_BITS))));
+  });
+  return found.filter(({ address }) => !subnets.some((subnet) => subnet.contains(address)));
 }
 
 /**
@@ -34,14 +60,20 @@ export function isPublicAddress(address: string): boolean {
 export function publicOnly(url: URL, internalHosts: readonly string[]): { readonly lookup?: LookupFunction } {
   if (isListed(url, internalHosts)) return {};
   const literal = url.hostname.replace(/^\[|\]$/g, '');
-  if (isIP(literal) !== 0 && !isPublicAddress(literal)) throw notPublic(url);
+  if (isIP(literal) !== 0 && permittedAddresses([{ address: literal }]).length === 0) throw notPublic(url);
   return {
-    lookup: (name, options, done) =>
-      lookup(name, options, (error, found, family) => {
+    lookup: (name, options, done) => {
+      const answer = (permitted: LookupAddress[]): void => {
+        const [first] = permitted;
+        if (first === undefined) done(notPublic(url), []);
+        else if (options.all === true) done(null, permitted);
+        else done(null, first.address, first.family);
+      };
+      lookup(name, { ...options, all: true })
+        .then((found) => permittedAddresses(found))
         // A failed lookup gets the same message, so that a tenant learns no internal names.
-        if (error === null && addressesIn(found).every(isPublicAddress)) done(null, found, family);
-        else done(notPublic(url, error ?? undefined), []);
-      }),
+        .then(answer, (error: unknown) => done(notPublic(url, error), []));
+    },
   };
 }
 
@@ -56,10 +88,6 @@ function isListed({ origin }: URL, internalHosts: readonly string[]): boolean {
   return internalHosts
     .map((host) => (host.startsWith('http://') ? host : `https://${host}`))
     .some((listed) => URL.canParse(listed) && new URL(listed).origin === origin);
-}
-
-function addressesIn(found: string | readonly LookupAddress[]): readonly string[] {
-  return typeof found === 'string' ? [found] : found.map(({ address }) => address);
 }
 
 function notPublic({ host }: URL, cause?: unknown): PredastoreError {

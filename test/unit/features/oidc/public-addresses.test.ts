@@ -4,6 +4,7 @@ import { expect, test } from '@jest/globals';
 import {
   isListedAsPlain,
   isPublicAddress,
+  permittedAddresses,
   publicOnly,
 } from '../../../../src/features/oidc/public-addresses.ts';
 
@@ -15,6 +16,28 @@ test('only global unicast addresses are public', () => {
   ];
   expect(internal.filter(isPublicAddress)).toEqual([]);
   expect(['172.32.0.1', '11.0.0.1', '2a00::1'].filter((address) => !isPublicAddress(address))).toEqual([]);
+});
+
+test('an address of NAT64 is as public as the IPv4 address in it', () => {
+  const addresses = ['64:ff9b::b00:1', '64:FF9B::11.0.0.1', '64:ff9b::7f00:1', '64:ff9b::1', '64:ff9b::'];
+  expect([...addresses, '64:ff9b:1::b00:1'].filter(isPublicAddress)).toEqual(addresses.slice(0, 2));
+});
+
+test.each([
+  ['2a00:0:0:1::9', ''],
+  ['2a00:0:0:2:ffff::9', ''],
+  ['2a00:0:0:3::9', '2a00:0:0:3::9'],
+  ['2a00:0:0:1::9 11.0.0.2', '11.0.0.2'],
+  ['fd00::9 11.0.0.2', ''],
+])("of %s, a request may use '%s', because it avoids the machine's IPv6 subnets", (found, permitted) => {
+  const machine = [
+    { family: 'IPv4', cidr: '11.0.0.1/24' },
+    { family: 'IPv6', cidr: '2a00:0:0:1::5/64' },
+    { family: 'IPv6', cidr: '2a00:0:0:2::5/128' },
+  ];
+  const entries = found.split(' ').map((address) => ({ address }));
+  const addresses = permittedAddresses(entries, () => machine).map(({ address }) => address);
+  expect(addresses.join(' ')).toBe(permitted);
 });
 
 test.each(['127.0.0.1', '2130706433', '0x7f.1', '[::1]', '[::ffff:127.0.0.1]'])(
