@@ -46,6 +46,9 @@ service:
   # For LoadBalancer and NodePort. `Local` keeps the address of the client, and `Cluster` replaces it by that
   # of a machine. Default: an existing Service keeps its policy, and a new one gets `Local`.
   externalTrafficPolicy: ''
+  # Such as [IPv4, IPv6]. Default: the first family of the Kubernetes cluster. If that is IPv6, an Ingress
+  # needs it listed here, because the plain port of the pods otherwise listens on IPv4 only.
+  ipFamilies: []
   annotations: {}
 
 ingress:

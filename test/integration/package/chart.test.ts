@@ -68,6 +68,19 @@ const CLUSTERS = {
     expect(/externalTrafficPolicy: (\w+)/.exec(service)?.[1]).toBe(policy);
   });
 
+  test.each([
+    ['', undefined, '0.0.0.0'],
+    ['IPv4', 'SingleStack', '0.0.0.0'],
+    ['IPv6', 'SingleStack', '::'],
+    ['IPv4,IPv6', 'RequireDualStack', '::'],
+  ])('with the families "%s", the Service is %s and the pods listen on %s', async (list, policy, host) => {
+    const values = `keys.existingSecret=mine,${INGRESS}${list && `,service.ipFamilies={${list}}`}`;
+    expect(/ipFamilyPolicy: (\w+)/.exec(await renderChart('service.yaml', values))?.[1]).toBe(policy);
+    const pods = await renderChart('statefulset.yaml', values);
+    expect(pods).toContain(`http_host = \\"${host}\\"`);
+    expect(/PREDASTORE_HOST\s+value: '::'/.test(pods)).toBe(host === '::');
+  });
+
   test('a hold restarts no pod, and its container has the variables and mounts of the node', async () => {
     const render = (values) => renderChart('statefulset.yaml', `keys.existingSecret=mine${values}`);
     const pods = await render('');

@@ -70,11 +70,16 @@ Local
 {{- if and (.Values.ingress).enabled .Values.tls.enabled (ne (.Values.ingress).backendProtocol "HTTPS") }}true{{ end -}}
 {{- end }}
 
+{{/* Not empty if clients connect over IPv6. */}}
+{{- define "predastore.hasIpv6" -}}
+{{- if has "IPv6" (.Values.service.ipFamilies | default list) }}true{{ end -}}
+{{- end }}
+
 {{/* `settings` with those that other values imply, as YAML. */}}
 {{- define "predastore.settings" -}}
 {{- $s3 := dict -}}
 {{- if (.Values.metrics).tokenSecret }}{{ $_ := set $s3 "metrics_token_file" "/run/metrics/token" }}{{ end -}}
-{{- if include "predastore.hasPlainBackend" . }}{{ $s3 = merge $s3 (dict "http_port" 8080 "http_host" "0.0.0.0") }}{{ end -}}
+{{- if include "predastore.hasPlainBackend" . }}{{ $s3 = merge $s3 (dict "http_port" 8080 "http_host" (include "predastore.hasIpv6" . | empty | ternary "0.0.0.0" "::")) }}{{ end -}}
 {{- with (.Values.networkPolicy).proxyAddresses }}{{ $_ := set $s3 "http_proxies" . }}{{ end -}}
 {{- mergeOverwrite (empty $s3 | ternary (dict) (dict "s3" $s3)) (deepCopy (.Values.settings | default dict)) | toYaml -}}
 {{- end }}

@@ -19,6 +19,10 @@ env:
         fieldPath: metadata.name
   - name: PREDASTORE_ADDRESS
     value: $(POD_NAME).{{ include "predastore.peerService" . }}
+  {{- if include "predastore.hasIpv6" . }}
+  - name: PREDASTORE_HOST
+    value: '::'
+  {{- end }}
   - name: PREDASTORE_DOMAINS
     value: {{ join "," $names | quote }}
   - name: PREDASTORE_PUBLIC_ENDPOINT

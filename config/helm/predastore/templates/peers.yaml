@@ -25,7 +25,7 @@ spec:
   clusterIP: None
   # No pod becomes ready before it has reached the others.
   publishNotReadyAddresses: true
-  # A pod listens on the first address of its name, which may be of either family.
+  # Pods with both families use IPv4 between them, even if IPv6 is the first family of the cluster.
   ipFamilyPolicy: PreferDualStack
   selector: {{- include "predastore.selector" . | nindent 4 }}
   ports:

@@ -11,6 +11,10 @@ spec:
   {{- with include "predastore.trafficPolicy" . }}
   externalTrafficPolicy: {{ . }}
   {{- end }}
+  {{- with .Values.service.ipFamilies }}
+  ipFamilyPolicy: {{ gt (len .) 1 | ternary "RequireDualStack" "SingleStack" }}
+  ipFamilies: {{ toJson . }}
+  {{- end }}
   selector: {{- include "predastore.selector" . | nindent 4 }}
   ports:
     - { name: s3, port: {{ .Values.service.port }}, targetPort: s3 }

@@ -7,6 +7,7 @@
 //   3. An empty volume beside used disks never creates a cluster (surviving-disks.ts).
 
 import { readdir } from 'node:fs/promises';
+import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { loadMasterKey } from '../../../base/platform/master-key.ts';
@@ -56,6 +57,7 @@ export async function prepareVolume(
     const unmounted = await unmountedDisks(volume.path, variables.disks);
     const unused =
       settings.node.storage === undefined ? noticesWithoutStorage(variables) : unmounted.map(unmountedNotice);
+    const ofPod = noticesOfPod(settings, environment);
     return {
       settings: {
         ...settings,
@@ -63,7 +65,7 @@ export async function prepareVolume(
         firstCode: variables.erasureCode,
         namedDisks: variables.disks.filter((path) => !unmounted.includes(path)),
       },
-      notices: [...ofVolume, ...variables.notices, ...ofSetup, ...unused, ...notices],
+      notices: [...ofVolume, ...variables.notices, ...ofSetup, ...unused, ...ofPod, ...notices],
       logLevel,
       reload,
     };
@@ -72,6 +74,14 @@ export async function prepareVolume(
   } finally {
     for (const signal of STOP_SIGNALS) process.off(signal, exit);
   }
+}
+
+/** Kubernetes gives every pod the address of its API, which has the first family of the cluster. */
+function noticesOfPod({ config }: ResolvedSettings['settings'], environment: NodeJS.ProcessEnv): string[] {
+  if (config.s3.http?.host !== '0.0.0.0' || !isIPv6(environment['KUBERNETES_SERVICE_HOST'] ?? '')) return [];
+  return [
+    'the plain port listens on IPv4 only, but an Ingress of this Kubernetes cluster connects over IPv6. List IPv6 in service.ipFamilies of the chart',
+  ];
 }
 
 function noticesWithoutStorage({ buckets, disks }: SetupVariables): readonly string[] {
