@@ -45,6 +45,11 @@ export function chooseAddress(addresses = machineAddresses()): string {
   return (usable.find(({ family }) => family === 'IPv4') ?? usable[0])?.address ?? '127.0.0.1';
 }
 
+/** Whether other machines can connect to this one in that family. */
+export function hasNetwork(family: Entry['family']): boolean {
+  return machineAddresses().some((entry) => entry.isUsable && entry.family === family);
+}
+
 function readRouteTable(): string {
   const isHidden = (error: unknown): boolean => ['ENOENT', 'EACCES'].includes(systemCodeOf(error) ?? '');
   return undefinedOn(isHidden, () => readFileSync('/proc/net/route', 'utf8')) ?? '';

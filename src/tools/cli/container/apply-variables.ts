@@ -4,14 +4,17 @@
 // Invariant: only what differs is written, so a start with the same variables needs no free space.
 
 import { readFile } from 'node:fs/promises';
-import { isIPv6 } from 'node:net';
+import { isIP, isIPv6 } from 'node:net';
 import { join } from 'node:path';
+import { isLoopback } from '../../../base/core/ip-range.ts';
 import { PassingCondition } from '../../../base/core/passing-condition.ts';
 import { PRIVATE_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
+import { resolveHost } from '../../../base/platform/host-addresses.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import { NODE_FILES } from '../../../cluster/enrollment/installed-node.ts';
 import { FIRST_KEY } from '../../../cluster/enrollment/setup/first-node.ts';
 import { findAddressProblem } from '../../../cluster/free-addresses.ts';
+import { hasNetwork } from '../../../cluster/layout/machine-address.ts';
 import { ConfigDocument } from '../../../contracts/config/config-document.ts';
 import { misuse } from '../command.ts';
 import { writeMinioDefaults } from './minio-store.ts';
@@ -29,7 +32,7 @@ export async function applyVariables(
   const host = address ?? String(own['host']);
   await requireOwnAddress(host);
   const changed = [
-    own['s3'] !== false && (await listenEverywhere(document, isIPv6(host) || variables.minioStore === 'new')),
+    own['s3'] !== false && (await listenEverywhere(document, host, variables.minioStore === 'new')),
     document.set(own, 'host', address) && `the address of the node is now ${host}`,
     ...applyEndpoint(document, variables),
     key && document.set(firstKeyOf(document), 'access_key_id', key.id) && `the first key is now ${key.id}`,
@@ -44,11 +47,23 @@ export async function applyVariables(
 
 /**
  * The engine forwards published ports to an address of the container that changes between starts. `::`
- * includes IPv4. Resolves with a sentence if the kernel, which can also change, lacks IPv6.
+ * includes IPv4. A volume that has served only IPv4 adds IPv6 only if other nodes need it, because its
+ * firewall and policies may not cover IPv6. Resolves with a sentence if the address has changed.
  */
-async function listenEverywhere(document: ConfigDocument, withIpv6: boolean): Promise<string | false> {
+async function listenEverywhere(
+  document: ConfigDocument,
+  host: string,
+  isLikeMinio: boolean,
+): Promise<string | false> {
   const s3 = document.table('s3');
-  s3['host'] ??= withIpv6 ? '::' : '0.0.0.0';
+  const isOnIpv6 = isIPv6(await resolveHost(host));
+  if (isOnIpv6 && s3['host'] === '0.0.0.0') {
+    s3['host'] = '::';
+    return 'S3 now listens on IPv6 too, because the node has an IPv6 address';
+  }
+  // An operator who names an IPv4 address has chosen the family.
+  const followsNetwork = isIP(host) === 0 || isLoopback(host);
+  s3['host'] ??= isOnIpv6 || isLikeMinio || (followsNetwork && hasNetwork('IPv6')) ? '::' : '0.0.0.0';
   if (s3['host'] !== '::' || (await canListenOn('::'))) return false;
   s3['host'] = '0.0.0.0';
   return 'S3 now listens on IPv4 only, because this machine has no IPv6';

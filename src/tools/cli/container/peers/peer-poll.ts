@@ -4,11 +4,12 @@
 // name. A name that still points at an earlier address, where another program may listen, therefore never
 // passes for an empty volume.
 
-import { lookup } from 'node:dns/promises';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { isIP } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { systemCodeOf } from '../../../../base/core/errors.ts';
+import { resolveAll, resolveHost } from '../../../../base/platform/host-addresses.ts';
 import type { Runtime } from '../../../../base/platform/runtime.ts';
 import { ensureCertificates } from '../../../../net/pki/certificates.ts';
 import { openS3Authority, pemOf } from '../../../../net/pki/s3-authority.ts';
@@ -57,6 +58,8 @@ export async function openPeerPoll(
     .then(async ({ certFile, keyFile }) => ({ cert: await readFile(certFile), key: await readFile(keyFile) }))
     .finally(() => rm(directory, { recursive: true }));
 
+  const listening = await resolveHost(address);
+
   const probe = async (host: string, names: readonly string[]): Promise<PeerReport> => {
     const endpoint = `https://${joinHostPort({ host, port })}`;
     const outcome = await probeEndpoint({ endpoint, path: READY_PATH, ca, names });
@@ -67,10 +70,9 @@ export async function openPeerPoll(
   const probeService = async (name: string): Promise<readonly PeerReport[]> => {
     const [all, own] = await Promise.all([addressesOf(name), addressesOf(address)]);
     // A list without this container is outdated, and may lack others too.
-    if (!all.some((one) => own.includes(one))) return [{ host: name, state: 'unknown' }];
+    if (!all.includes(listening)) return [{ host: name, state: 'unknown' }];
     // A container listens on only one of its addresses.
-    const isSameFamily = (one: string): boolean => one.includes(':') === own[0]?.includes(':');
-    const others = all.filter((one) => isSameFamily(one) && !own.includes(one));
+    const others = all.filter((one) => isIP(one) === isIP(listening) && !own.includes(one));
     return Promise.all(others.map((one) => probe(one, [name])));
   };
   return {
@@ -80,7 +82,7 @@ export async function openPeerPoll(
     },
     answer: (reason) =>
       listenWhileWaiting({
-        host: address,
+        host: listening,
         port,
         tls,
         clock: runtime.clock,
@@ -91,10 +93,15 @@ export async function openPeerPoll(
 
 /** Empty while the name does not resolve. */
 export async function addressesOf(name: string): Promise<readonly string[]> {
+  return (await ifResolved(resolveAll(name))) ?? [];
+}
+
+/** Undefined if the lookup fails. */
+export async function ifResolved<Found>(lookup: Promise<Found>): Promise<Found | undefined> {
   try {
-    return (await lookup(name, { all: true })).map(({ address }) => address);
+    return await lookup;
   } catch (error) {
-    if (/^(ENOTFOUND|EAI_)/.test(systemCodeOf(error) ?? '')) return [];
+    if (/^(ENOTFOUND|EAI_)/.test(systemCodeOf(error) ?? '')) return undefined;
     throw error;
   }
 }
