@@ -149,6 +149,17 @@ export function describeUploads(bench) {
       expect(await bench.get(object)).toEqual(readOf(bytes));
     });
 
+    test('can be a part of a multipart upload', async () => {
+      const object = bench.newObject();
+      const { UploadId } = await bench.ask('CreateMultipartUpload', object);
+      const part = await bench.driver.start(
+        'UploadPart',
+        { ...object, UploadId, PartNumber: 1 },
+        { body: body() },
+      ).done;
+      expect(part).toMatchObject({ output: { ETag: `"${md5(bytes)}"` } });
+    });
+
     test('stores nothing if a byte changes on its way', async () => {
       const object = bench.newObject();
       bench.link.atNext(carries(bytes, 100), ({ payload }) => (payload[0] ^= 1));

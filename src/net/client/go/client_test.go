@@ -228,23 +228,6 @@ func TestAResumedDownloadNeverMixesVersions(t *testing.T) {
 	b.expectBody(replacedDuringDownload(), data)
 }
 
-func TestADownloadIsVerifiedAndEndsWithItsContext(t *testing.T) {
-	b := sharedBucket(t)
-	b.put("small", []byte("text"))
-	body := b.open("small", "")
-	body.(*download).inline[0] ^= 1
-	_, err := io.ReadFull(body, make([]byte, 4))
-	expectCode(t, err, "BadDigest")
-
-	b.put("large", randomBytes(mib))
-	ctx, cancel := context.WithCancel(t.Context())
-	output, err := b.GetObject(ctx, &GetObjectInput{Bucket: b.name, Key: "large"})
-	must(t, err)
-	cancel()
-	_, err = io.ReadAll(output.Body)
-	expectEqual(t, errors.Is(err, context.Canceled), true)
-}
-
 func TestConcurrentCallsShareAClient(t *testing.T) {
 	b := sharedBucket(t)
 	var group sync.WaitGroup

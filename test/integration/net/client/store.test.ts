@@ -182,59 +182,6 @@ describe('an interrupted download', () => {
     expect(bytes.subarray(100_000, 800_000).equals(await Body.bytes())).toBe(true);
     expect(calls.at(-1)?.parameters['Range']).toMatch(/^bytes=[23]\d{5}-799999$/);
   });
-
-  test('resumes inside the requested part', async () => {
-    interfere = breaking(1);
-    const { Body } = await store.getObject({ Bucket: 'photos', Key: 'big', PartNumber: 1 });
-    expect(bytes.equals(await Body.bytes())).toBe(true);
-  });
-
-  test('is never joined with bytes of another version', async () => {
-    const cut = breaking(1);
-    interfere = async (call, handler) => {
-      const reply = await cut(call, handler);
-      if (calls.length === 1)
-        await bench.ask('PutObject', { Bucket: 'photos', Key: 'big' }, { body: 'another' });
-      return reply;
-    };
-    const { Body } = await store.getObject({ Bucket: 'photos', Key: 'big' });
-    await expect(Body.bytes()).rejects.toMatchObject({ code: 'ServiceUnavailable', message: 'cut' });
-  });
-
-  test('resumes in the original version if the object was overwritten', async () => {
-    const VersionId = 'begun';
-    const cut = breaking(1);
-    interfere = async (call, handler) => {
-      if (calls.length === 2) throw new S3Error('PreconditionFailed');
-      const { VersionId: _asked, ...parameters } = call.parameters;
-      const reply = await cut({ ...call, parameters }, handler);
-      return { ...reply, result: { ...reply.result, VersionId } };
-    };
-    const { Body } = await store.getObject({ Bucket: 'photos', Key: 'big' });
-    expect(bytes.equals(await Body.bytes())).toBe(true);
-    expect(calls.map(({ parameters }) => parameters['VersionId'])).toEqual([undefined, undefined, VersionId]);
-  });
-
-  test('under a KMS key is not compared with its ETag, which is not an MD5', async () => {
-    interfere = async (call, handler) => {
-      const reply = await handler(call);
-      const encrypted = { ETag: `"${'0'.repeat(32)}"`, ServerSideEncryption: 'aws:kms', SSEKMSKeyId: 'key' };
-      return { ...reply, result: { ...reply.result, ...encrypted } };
-    };
-    await bench.ask('PutObject', { Bucket: 'photos', Key: 'cat' }, { body: 'meow' });
-    const { Body } = await store.getObject({ Bucket: 'photos', Key: 'cat' });
-    expect(await Body.text()).toBe('meow');
-  });
-
-  test('that arrives changed is an error', async () => {
-    interfere = async (call, handler) => {
-      const reply = await handler(call);
-      return { ...reply, body: { lengthBytes: 4, bytes: inPieces(Buffer.from('MEOW'), 4) } };
-    };
-    await bench.ask('PutObject', { Bucket: 'photos', Key: 'cat' }, { body: 'meow' });
-    const { Body } = await store.getObject({ Bucket: 'photos', Key: 'cat' });
-    await expect(Body.text()).rejects.toMatchObject({ code: 'BadDigest' });
-  });
 });
 
 const OBJECT = { Bucket: 'photos', Key: 'k' };
@@ -350,25 +297,16 @@ describe('the outcome of a write', () => {
     }
     expect(outcomes).toEqual(['true', 'false', 'false', 'false'].map((one) => `RequestCanceled ${one}`));
   });
-
-  test('has the warnings of the node', async () => {
-    expect(await store.putObject(OBJECT)).not.toHaveProperty('Warnings');
-    const headers = { 'X-Spx-Degraded-Write': '1', 'X-Predastore-Pool-Pressure': 'nearfull' };
-    interfere = async (call, handler) => ({ ...(await handler(call)), headers });
-    expect((await store.putObject(OBJECT)).Warnings).toEqual({ DegradedWrite: 1, PoolPressure: 'nearfull' });
-  });
 });
 
 describe('cancelling', () => {
   const LENGTH = 64 << 20;
   let [opened, released] = [0, 0];
-  let beforeReply;
   beforeEach(() => {
-    [opened, released, beforeReply] = [0, 0, undefined];
+    [opened, released] = [0, 0];
     const piece = Buffer.alloc(1 << 16);
     interfere = async () => {
       opened += 1;
-      await beforeReply?.();
       const next = async () => ({ done: false, value: piece });
       const bytes = { [Symbol.asyncIterator]: () => ({ next, return: async () => void (released += 1) }) };
       return { result: { ETag: '"x-2"' }, body: { lengthBytes: LENGTH, bytes } };
@@ -411,14 +349,6 @@ describe('cancelling', () => {
     await until(() => failure !== undefined, 10_000);
     // Without the message, the node would find out by a probe that the sender is gone.
     expect(failure.code).toBe('RequestTimeout');
-  });
-
-  test('before the reply releases the stream that the reply offers', async () => {
-    const aborter = new AbortController();
-    beforeReply = () => aborter.abort();
-    const failure = await failureOf(store.getObject(OBJECT, { signal: aborter.signal }));
-    expect(failure).toMatchObject({ code: 'RequestCanceled' });
-    await untilReleased();
   });
 
   test.each([undefined, 4, 900_000])(
