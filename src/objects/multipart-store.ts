@@ -52,8 +52,8 @@ export interface UploadPartRequest extends UploadLocator, DecryptionKeys {
   readonly number: number;
   /** The algorithm of the checksum that the sender supplies, if any. */
   readonly checksum?: DigestAlgorithm;
-  /** No digest of any kind came with the body. */
-  readonly isBare?: boolean;
+  /** The body lacks the digest that is required if the upload has asked for a lock. */
+  readonly isUnfitForLock?: boolean;
   readonly requestId: string;
 }
 

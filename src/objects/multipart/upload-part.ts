@@ -43,7 +43,8 @@ export async function uploadPart(
   const differs = checksumDiffers(upload.record, request.checksum);
   if (differs !== undefined) return differs;
   const { retention, legalHold } = upload.record;
-  if (request.isBare === true && (retention ?? legalHold) !== undefined) return { kind: 'digest-missing' };
+  if (request.isUnfitForLock === true && (retention ?? legalHold) !== undefined)
+    return { kind: 'digest-missing' };
   return storePart(context, { request, upload: upload.record, body, signal, ...(cipher && { cipher }) });
 }
 

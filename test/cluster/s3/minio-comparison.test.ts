@@ -10,6 +10,7 @@ import { keys } from '../../support/minio-comparison/keys.ts';
 import { forms } from '../../support/minio-comparison/forms.ts';
 import { hostNames } from '../../support/minio-comparison/host-names.ts';
 import { canCompareListeners, listeners } from '../../support/minio-comparison/listeners.ts';
+import { optionalHeaders } from '../../support/minio-comparison/optional-headers.ts';
 import { signatures } from '../../support/minio-comparison/signatures.ts';
 import { startOriginal, startReplacement, type Store } from '../../support/minio-comparison/stores.ts';
 import { hasMinio } from '../../support/other-stores.ts';
@@ -28,9 +29,8 @@ const DIMENSIONS: Record<string, Dimension> = {
 };
 
 test('every row of the table belongs to an area that is compared', () => {
-  expect(
-    listedDifferences().filter(({ area }) => !(area in { ...DIMENSIONS, listeners, state: existingState })),
-  ).toEqual([]);
+  const areas = [...Object.keys(DIMENSIONS), 'listeners', 'state', 'optional headers'];
+  expect(listedDifferences().filter(({ area }) => !areas.includes(area))).toEqual([]);
 });
 
 (hasMinio ? describe : describe.skip)('the table lists exactly the differences from MinIO', () => {
@@ -64,6 +64,10 @@ test('every row of the table belongs to an area that is compared', () => {
 
   test('in the state that a request finds', async () => {
     expect(await differencesFromTable('state', existingState)).toEqual([]);
+  });
+
+  test('without optional headers', async () => {
+    expect(await differencesFromTable('optional headers', optionalHeaders)).toEqual([]);
   });
 
   (canCompareListeners() ? test : test.skip)(

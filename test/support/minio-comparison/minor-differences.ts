@@ -30,6 +30,12 @@ export const MINOR_DIFFERENCES = {
     'the signed payload hash is missing | 400 AccessDenied | 400 InvalidRequest',
     'a signature for another service | 400 AuthorizationParametersError | 400',
   ],
+  'optional headers': [
+    'PUT ?lifecycle | 500 InternalError | 200',
+    'PUT /k?legal-hold | 500 InternalError | 200',
+    'PUT /k?retention | 500 InternalError | 200',
+    'POST ?delete | 500 InternalError | 200',
+  ],
   forms: ['a Bearer token | 400 InvalidRequest | 204'],
   'host names': [
     'a name with an underscore or a final dot | 400 InvalidRequest | 200',

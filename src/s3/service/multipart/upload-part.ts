@@ -7,8 +7,8 @@ import { authorizeBucket } from '../access/access.ts';
 import { encryptionOf, partKeyErrorOf, partKeyOf } from '../encryption/customer-key.ts';
 import type { ServiceParts, TypedHandler } from '../handler.ts';
 import { locateUpload, noSuchUpload, requirePartNumber, uploadPermit } from './upload-locator.ts';
-import { digestMissing } from '../object-lock/object-lock.ts';
-import { carriesDigest, checksumDiffersError, checksumFieldsOf, sentDigest } from '../objects/checksums.ts';
+import { digestMissing, isUnfitForLock } from '../object-lock/object-lock.ts';
+import { checksumDiffersError, checksumFieldsOf, sentDigest } from '../objects/checksums.ts';
 import { authorizeCopySource, sourceErrorOf, sourceVersionOf } from '../objects/copy-source.ts';
 import { entityTooLarge, requestBody, writeWarnings } from '../objects/put-object.ts';
 import { quoted } from '../reading/object-reading.ts';
@@ -26,7 +26,7 @@ export function uploadPart(parts: ServiceParts): TypedHandler<'UploadPart'> {
       ...key,
       ...uploadPermit(parts, call, upload),
       ...(checksum && { checksum }),
-      isBare: !carriesDigest(request, body),
+      isUnfitForLock: isUnfitForLock(parts, request, body),
       number,
       requestId: call.context.requestId,
     };

@@ -80,18 +80,17 @@ function momentOf(text: string): Date | undefined {
   return Number.isNaN(moment.getTime()) ? undefined : moment;
 }
 
-function isLock({ retention, legalHold }: Lock): boolean {
+export function isLock({ retention, legalHold }: Lock): boolean {
   return retention !== undefined || legalHold !== undefined;
 }
 
-/** A locked version requires a digest of its body, because a corrupt one could not be deleted. */
-export function requireDigest(
-  bucket: BucketRecord,
-  lock: Lock,
-  sent: { readonly request: BodyClaims; readonly body: IncomingBody },
-): void {
-  const isLocked = isLock(lock) || bucket.settings?.objectLock?.Rule !== undefined;
-  if (isLocked && !carriesDigest(sent.request, sent.body)) throw digestMissing('Put Object');
+/**
+ * Whether a body, whole or a part, is refused if its upload asks for a lock: a corrupt version could not be
+ * deleted. A bucket's default retention requires no digest, because the client cannot know about it. MinIO
+ * requires none at all.
+ */
+export function isUnfitForLock(parts: ServiceParts, request: BodyClaims, body: IncomingBody): boolean {
+  return !parts.minioDialect && !carriesDigest(request, body);
 }
 
 export function digestMissing(operation: 'Put Object' | 'Put Part'): S3Error {

@@ -28,7 +28,13 @@ import { contextOf, writeEncryptionOf, type WriteEncryption } from '../encryptio
 import { definedFields, type LocalView, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
 import { eventCallerOf } from '../event-caller.ts';
-import { requestedLock, requireDigest, requireLockable } from '../object-lock/object-lock.ts';
+import {
+  digestMissing,
+  isLock,
+  isUnfitForLock,
+  requestedLock,
+  requireLockable,
+} from '../object-lock/object-lock.ts';
 import { earliestRetentionMs, replicaIn } from '../replication/replica.ts';
 import { taggingOf } from '../tagging/tags.ts';
 import { writtenVersionOf } from '../versioning/version-id.ts';
@@ -217,7 +223,8 @@ function admit(
     whenResolved(writeEncryptionOf(parts, call, bucket, request), (key) =>
       whenResolved(requireLockable(parts, call, bucket, lock), () => {
         // The sender of a multipart replica has no digest of the whole object.
-        if (request.ReplicaVersionId === undefined) requireDigest(bucket, lock, { request, body });
+        if (isLock(lock) && request.ReplicaVersionId === undefined && isUnfitForLock(parts, request, body))
+          throw digestMissing('Put Object');
         return { bucket, key, acl: newObjectAcl(parts, call, bucket, request) };
       }),
     ),

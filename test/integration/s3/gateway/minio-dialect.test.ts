@@ -39,6 +39,29 @@ function deny(keys, element = 'Resource') {
   return bench.ask('PutBucketPolicy', { Bucket, Policy: JSON.stringify({ Statement }) });
 }
 
+describe.each([false, true])('a body without a digest, if the dialect is %s,', (minioDialect) => {
+  const UNTIL = { 'x-amz-object-lock-retain-until-date': '2100-01-01T00:00:00Z' };
+  const Rule = { DefaultRetention: { Mode: 'COMPLIANCE', Days: 1 } };
+
+  test.each([
+    ['a default retention', {}, '200'],
+    ['a legal hold', { 'x-amz-object-lock-legal-hold': 'ON' }, '400 InvalidRequest'],
+    ['a retention', { 'x-amz-object-lock-mode': 'COMPLIANCE', ...UNTIL }, '400 InvalidRequest'],
+  ])('gets the same answer whole and as a part, with %s', async (_lock, headers, withoutDialect) => {
+    await start(minioDialect);
+    await enableVersioning();
+    const ObjectLockConfiguration = { ObjectLockEnabled: 'Enabled', Rule };
+    await bench.ask('PutObjectLockConfiguration', { Bucket, ObjectLockConfiguration });
+    const [, id] = /<UploadId>(.*?)</.exec((await send('POST', 'k?uploads', '', headers)).body);
+    const whole = await send('PUT', 'k', 'text', headers);
+    const part = await send('PUT', `k?partNumber=1&uploadId=${id}`, 'text');
+    const expected = minioDialect ? '200' : withoutDialect;
+    expect([whole.outcome, part.outcome]).toEqual([expected, expected]);
+    const mode = (await send('HEAD', 'k')).headers['x-amz-object-lock-mode'];
+    expect(mode).toBe(expected === '200' ? 'COMPLIANCE' : undefined);
+  });
+});
+
 describe('a key with a leading slash', () => {
   test('is literal without the setting', async () => {
     await start(false, 'a');
