@@ -94,12 +94,12 @@ test(
     await mkdir(join(volume, 'of-mkdir/prefix'), { recursive: true });
 
     const minio = {
-      ...{ MINIO_ROOT_USER: 'first', MINIO_ROOT_PASSWORD: SECRET, MINIO_BROWSER: 'on' },
+      ...{ MINIO_ROOT_USER: 'first', MINIO_ROOT_PASSWORD: SECRET, MINIO_UPDATE: 'off' },
       ...{ MINIO_DOMAIN: 'files.test', MINIO_SERVER_URL: 'http://files.test:9000' },
     };
     const command = ['server', volume, '--console-address', ':9001'];
     const first = await serve(volume, { ...minio, ...at(1), PREDASTORE_BUCKETS: 'minio, spare' }, command);
-    expect(first.log).toContain('MINIO_BROWSER has no effect');
+    expect(first.log).toContain('MINIO_UPDATE has no effect');
     expect(first.log).toContain('the console is at /-/console on port 9000');
     const endpoint = `http://${network}.1:9000`;
     const get = async (path: string) => (await fetch(`${endpoint}${path}`)).text();
@@ -238,6 +238,31 @@ test(
   LIMIT_MS,
 );
 
+test(
+  "a new store follows MinIO's environment file, and one from 0.8.0 starts as it did",
+  async () => {
+    const [volume, file] = [await newVolume(), join(directory, 'minio.env')];
+    await writeFile(file, `MINIO_ROOT_USER=filed\nMINIO_ROOT_PASSWORD="${SECRET}"\nMINIO_BROWSER=off\n`);
+    const variables = { ...at(7), MINIO_CONFIG_ENV_FILE: file };
+    const endpoint = `http://${network}.7:9000`;
+    const first = await serve(volume, variables, ['server', volume]);
+    expect(await bucketsOf(clientOf(endpoint, 'filed', SECRET))).toEqual([]);
+    expect((await fetch(`${endpoint}/-/console`)).status).toBe(404);
+    expect((await first.stop()).output).not.toContain(SECRET);
+
+    await writeFile(file, 'MINIO_ROOT_USER=other\nMINIO_ROOT_PASSWORD=hunter2-hunter2\n');
+    const withKms = { ...variables, MINIO_KMS_SECRET_KEY: 'name:hunter2' };
+    expect(await start(volume, withKms, ['server', volume]).ended).toMatchObject({ code: 2 });
+    await rm(join(volume, 'config/strict-setup'));
+    const earlier = await serve(volume, withKms, ['server', volume]);
+    expect(await bucketsOf(clientOf(endpoint, 'filed', SECRET))).toEqual([]);
+    for (const name of ['MINIO_KMS_SECRET_KEY', 'MINIO_CONFIG_ENV_FILE'])
+      expect(earlier.log).toContain(`${name} has no effect, and a new store would refuse it`);
+    expect((await earlier.stop()).output).not.toContain('hunter2');
+  },
+  2 * LIMIT_MS,
+);
+
 test.each<[string, Variables, RegExp, string[]]>([
   ['no key', {}, /needs an access key\. Set PREDASTORE_ACCESS_KEY_ID/, []],
   ['half a key', { MINIO_ROOT_USER: 'first' }, /PREDASTORE_SECRET_ACCESS_KEY is not\. Set both/, []],
@@ -266,6 +291,7 @@ test.each<[string, Variables, RegExp, string[]]>([
     [],
   ],
   ['a bad switch', { ...KEY, PREDASTORE_TLS: 'plain' }, /PREDASTORE_TLS must be "on" or "off"/, []],
+  ["MinIO's KMS", { ...KEY, MINIO_KMS_SECRET_KEY: 'name:hunter2' }, /MINIO_KMS_SECRET_KEY: all objects/, []],
   ["MinIO's drives", KEY, /exactly one directory.*Remove the command/, ['server', '/data{1...4}']],
 ])('%s is refused in one line, and the volume stays empty', async (_what, variables, message, args) => {
   const volume = await newVolume();

@@ -16,8 +16,13 @@ const UNSHARE = ['--map-root-user', '--net', '--pid', '--fork', '--kill-child', 
 const NETWORK = 'ip link set lo up; ip address add fd00::7 dev lo nodad';
 const CERTIFICATE = `mkdir -p .minio/certs; export CURL_CA_BUNDLE=.minio/certs/public.crt
   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=store -out $CURL_CA_BUNDLE \
-    -addext subjectAltName=IP:127.0.0.1,IP:::1 -keyout .minio/certs/private.key
+    -addext subjectAltName=IP:127.0.0.1,IP:::1,IP:fd00::7 -keyout .minio/certs/private.key
   chmod 644 .minio/certs/private.key`;
+
+const SECOND_CERTIFICATE = `mkdir .minio/certs/other; cd .minio/certs/other
+  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=other -out public.crt \
+    -addext subjectAltName=DNS:other.localhost -keyout private.key
+  cd; export CURL_CA_BUNDLE=.minio/certs/other/public.crt`;
 
 interface Start {
   readonly prepare?: string;
@@ -48,6 +53,26 @@ const STARTS: readonly Start[] = [
     prepare: 'export MINIO_BROWSER=off',
     flags: '--address 127.0.0.7:9000',
     urls: { 'one host in --address': 'http://127.0.0.7:9000' },
+  },
+  {
+    prepare: 'export MINIO_BROWSER=off',
+    flags: '--address [fd00::7]:9000',
+    urls: { 'one host in --address': 'http://[fd00::7]:9000' },
+  },
+  {
+    prepare: `${CERTIFICATE}; ${SECOND_CERTIFICATE}; export MINIO_BROWSER=off`,
+    urls: { 'a second certificate in a subfolder': 'https://other.localhost:9000' },
+  },
+  {
+    prepare: `${CERTIFICATE}; mv .minio/certs tls; export CURL_CA_BUNDLE=tls/public.crt
+      printf 'export MINIO_BROWSER="off"\\nMINIO_CONSOLE_ADDRESS=:9001\\n' > settings
+      export MINIO_CONFIG_ENV_FILE=$HOME/settings`,
+    flags: '--certs-dir $HOME/tls --address [::]:9100',
+    urls: {
+      '--certs-dir': 'https://[fd00::7]:9100',
+      'IPv4 with --certs-dir': 'https://127.0.0.1:9100',
+      'a console that the environment file turns off': 'https://127.0.0.1:9001',
+    },
   },
 ];
 

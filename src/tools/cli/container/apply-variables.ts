@@ -81,7 +81,7 @@ function requireRegion(stored: string, region: SetupVariables['region']): void {
 
 /** Returns a sentence for each change, and false for each setting that stays. */
 function applyEndpoint(document: ConfigDocument, variables: SetupVariables): (string | false)[] {
-  const { port, tls, domains, corsOrigins, serverUrl } = variables;
+  const { port, tls, domains, corsOrigins, serverUrl, hasConsole } = variables;
   if (variables.minioStore === 'new') writeMinioDefaults(document, variables.region !== undefined);
   const s3 = document.table('s3');
   return [
@@ -90,6 +90,8 @@ function applyEndpoint(document: ConfigDocument, variables: SetupVariables): (st
     document.set(s3, 'domains', domains) && `the domains are now ${String(domains)}`,
     document.set(s3, 'default_cors_origins', corsOrigins) && `the origins are now ${String(corsOrigins)}`,
     document.set(s3, 'public_endpoint', serverUrl) && `the public endpoint is now ${String(serverUrl)}`,
+    document.set(s3, 'console', hasConsole, true) &&
+      `the console is now ${hasConsole === true ? 'on' : 'off'}`,
   ];
 }
 

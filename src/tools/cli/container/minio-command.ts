@@ -1,27 +1,35 @@
 // Translates MinIO's command line, `server /data --address :9000`, into variables, so that a compose file
 // for one MinIO server works after a change of the image. What has no equivalent is refused or logged.
 
-import { existsSync } from 'node:fs';
 import { access, constants, mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import { NODE_FILES, SYSTEM_DIRECTORIES } from '../../../cluster/enrollment/installed-node.ts';
+import { isWildcard } from '../../../contracts/config/address.ts';
 import { ConfigDocument } from '../../../contracts/config/config-document.ts';
-import { misuse, parseOptions } from '../command.ts';
+import { misuse, parseOptions, type Flags } from '../command.ts';
 import { lastValueWarning } from '../option-rules.ts';
 import { firstOf, isOn, sourcesOf, type Given } from '../s3d-flags.ts';
+import { adoptMinioDirectory } from './minio-directory.ts';
+import { readMinioFiles, unreadMinioFiles } from './minio-files.ts';
+import { isStrictVolume, settleLeftovers, type Leftover } from './minio-leftovers.ts';
+import { leftoverVariables } from './minio-variables.ts';
 import { serverArgumentsOf } from './running-s3d.ts';
 import { isMounted } from './volume-checks.ts';
-import { CONFIG_DIRECTORY, hasNode, isNewVolume, MINIO_VOLUME } from './volume-location.ts';
+import { CONFIG_DIRECTORY, hasNode, isNewVolume, MINIO_VOLUME, selectVolume } from './volume-location.ts';
 
 const MINIO_PORT = '9000';
 const OPTIONS = {
   '--address ADDR': '',
   '--console-address ADDR': '',
+  '-S, --certs-dir DIR': '',
   '--quiet': '',
   '--json': '',
   '--anonymous': '',
 } as const;
+/** Go's libraries read these for the connections that MinIO opens. */
+const GO_VARIABLES = ['HTTP_PROXY', 'HTTPS_PROXY', 'http_proxy', 'https_proxy', 'SSL_CERT_DIR'];
+const VOLUME_VARIABLES = ['MINIO_ARGS', 'MINIO_VOLUMES', 'MINIO_ENDPOINTS'];
 const REMOVE_COMMAND = `Remove the command, mount one empty volume at ${SYSTEM_DIRECTORIES.data}, and set PREDASTORE_PORT=9000 and PREDASTORE_TLS=off; docs/guide/containers.md has the details, and how to add disks, nodes and certificates`;
 
 export interface CommandLine {
@@ -44,22 +52,52 @@ export async function translateMinioCommand(
   if (unknown !== undefined)
     throw misuse(`MinIO's option ${unknown.replace(/=.*/, '')} has no equivalent. ${REMOVE_COMMAND}.`);
   const { values, positionals, repeated } = parseOptions('s3d', rest, OPTIONS);
-  const { address, ...unused } = values;
+  const { address, 'console-address': consoleFlag, 'certs-dir': certificates, ...unused } = values;
   const directory = directoryOf(positionals);
   const volume = await volumeFor(directory, resolve(setting('base-path')?.text ?? SYSTEM_DIRECTORIES.data));
   const followsMinio = hasDialect(volume, setting('config-dir'));
-  const port = portOf(takeAddress(address?.toString(), followsMinio ? environment : {}), setting('port'));
+  // MinIO reads the variables of its options before its environment file.
+  const port = portOf(take('address', address, followsMinio ? environment : {}), setting('port'));
+  const consoleAddress = take('console-address', consoleFlag, environment);
   Object.assign(environment, { PREDASTORE_BASE_PATH: volume, PREDASTORE_PORT: port });
-  selectProtocol(environment, followsMinio);
-  const notices = Object.keys(unused).map((name) =>
-    name === 'console-address'
-      ? `--console-address has no effect: the console is at /-/console on port ${port}`
-      : `--${name} has no effect`,
-  );
-  notices.push(...repeated.map(lastValueWarning));
+  const notices = [
+    ...(await adoptSetup(environment, { directory, port, followsMinio, certificates, consoleAddress })),
+    ...Object.keys(unused).map((name) => `--${name} has no effect`),
+    ...repeated.map(lastValueWarning),
+  ];
   if (volume !== directory)
     notices.push(`${directory} is not writable and has no volume, so the node uses ${volume} instead`);
   return { args: [], notices, isOfMinio: true };
+}
+
+interface Asked {
+  readonly directory: string;
+  readonly port: string;
+  readonly followsMinio: boolean;
+  readonly certificates: Flags[string];
+  readonly consoleAddress: Given | undefined;
+}
+
+/** Brings what MinIO reads besides its variables into `environment`. Resolves with notices for the log. */
+async function adoptSetup(environment: NodeJS.ProcessEnv, asked: Asked): Promise<readonly string[]> {
+  const { directory, port, followsMinio, certificates, consoleAddress } = asked;
+  // It is undefined if a configuration is mounted. Its operator has then decided about every setting.
+  const volume = await selectVolume({}, { ...environment });
+  const isStrict = volume !== undefined && isStrictVolume(volume);
+  const named = certificates === undefined ? undefined : resolve('/', certificates.toString());
+  const leftovers = [
+    ...(isStrict ? readMinioFiles(environment) : unreadMinioFiles(environment)),
+    ...(await adoptMinioDirectory(environment, { named, followsMinio })),
+    ...leftoverGoVariables(environment),
+  ];
+  for (const name of VOLUME_VARIABLES)
+    if (resolve('/', environment[name] ?? '') === directory) Reflect.deleteProperty(environment, name);
+  // `readVariables` settles the variables of every other store.
+  if (volume === undefined) leftovers.push(...leftoverVariables(environment, []));
+  return [
+    ...(consoleAddress === undefined ? [] : [placeConsole(consoleAddress, port, isStrict, environment)]),
+    ...settleLeftovers(leftovers, isStrict),
+  ];
 }
 
 /** The clients of a store that an earlier release has set up rely on its port and its protocol. */
@@ -69,38 +107,55 @@ function hasDialect(volume: string, named: Given | undefined): boolean {
   return 'minio_dialect' in new ConfigDocument(join(configDirectory, NODE_FILES.config)).table('s3');
 }
 
-/** Removes the variable if it counts, so that the log does not call it unused. */
-function takeAddress(flag: string | undefined, environment: NodeJS.ProcessEnv): Given | undefined {
-  if (flag !== undefined) return { text: flag, from: '--address' };
-  const from = 'MINIO_ADDRESS';
+/** The value of an option. Removes its variable if that counts, so that the log does not call it unused. */
+function take(option: string, flag: Flags[string], environment: NodeJS.ProcessEnv): Given | undefined {
+  if (flag !== undefined) return { text: flag.toString(), from: `--${option}` };
+  const from = `MINIO_${option.toUpperCase().replace('-', '_')}`;
   const text = environment[from] ?? '';
   Reflect.deleteProperty(environment, from);
   return text === '' ? undefined : { text, from };
 }
 
-/** MinIO serves HTTPS if it finds a certificate in the home directory. */
-function selectProtocol(environment: NodeJS.ProcessEnv, followsMinio: boolean): void {
-  if ((environment['PREDASTORE_TLS'] ?? '') !== '') return;
-  const directory = join(environment['HOME'] ?? '/root', '.minio/certs');
-  const files = {
-    PREDASTORE_TLS_CERT: join(directory, 'public.crt'),
-    PREDASTORE_TLS_KEY: join(directory, 'private.key'),
-  };
-  const isSecure = followsMinio && Object.values(files).every((file) => existsSync(file));
-  environment['PREDASTORE_TLS'] = isSecure ? 'on' : 'off';
-  if (isSecure) for (const [name, file] of Object.entries(files)) environment[name] ??= file;
+/** Returns a notice. A console that MinIO offers on one address only must not appear on all of them. */
+function placeConsole(
+  { text, from }: Given,
+  port: string,
+  isStrict: boolean,
+  environment: NodeJS.ProcessEnv,
+): string {
+  const place = `the console is at /-/console on port ${port}`;
+  if (text === '' || portOnAllAddresses(text) !== undefined) return `${from} has no effect: ${place}`;
+  if (!isStrict) return `${from} has no effect: ${place} of every address, unless s3.console is false`;
+  environment['MINIO_BROWSER'] = 'off';
+  return `${from} names one host, so the console is off: it can only share the addresses of S3`;
+}
+
+function leftoverGoVariables(environment: NodeJS.ProcessEnv): readonly Leftover[] {
+  const remedy = 'the node connects directly, and trusts the CAs of the system and of NODE_EXTRA_CA_CERTS';
+  return GO_VARIABLES.filter((name) => (environment[name] ?? '') !== '').map((what) => ({
+    what,
+    remedy,
+    isEssential: false,
+  }));
 }
 
 function isKnownOption(arg: string): boolean {
-  return Object.keys(OPTIONS).some((syntax) => syntax.split(' ')[0] === arg.split('=')[0]);
+  return Object.keys(OPTIONS).some((syntax) => syntax.split(/,? /).includes(arg.replace(/=.*/s, '')));
+}
+
+/** Undefined if the address names one host, or is malformed. */
+function portOnAllAddresses(address: string): string | undefined {
+  const [, ipv6, other = '', port] = /^(?:\[(.+)\]|([^:]*)):(\d+)$/.exec(address) ?? [];
+  const host = ipv6 ?? other;
+  return host === '' || isWildcard(host) ? port : undefined;
 }
 
 function portOf(address: Given | undefined, variable: Given | undefined): string {
   if (address === undefined) return variable?.text ?? MINIO_PORT;
-  const [, port] = /^(?:0\.0\.0\.0|\[::\])?:(\d+)$/.exec(address.text) ?? [];
+  const port = portOnAllAddresses(address.text);
   if (port === undefined)
     throw misuse(
-      `${address.from} ${address.text} is not supported. Write it as :PORT, and put a host into PREDASTORE_HOST.`,
+      `${address.from} must name a port on all addresses. Write it as :PORT, and put a host into PREDASTORE_HOST, without brackets.`,
     );
   if (variable === undefined || variable.text === port) return port;
   throw misuse(`${address.from} and ${variable.from} name two ports. Keep one of them.`);

@@ -20,6 +20,7 @@ import { NODE_DIRECTORY } from '../../../storage/data-directory/data-directory.t
 import { EXIT, misuse, type Flags } from '../command.ts';
 import { resolveSettings, type ResolvedSettings } from '../s3d-settings.ts';
 import { applyVariables, requireOwnAddress } from './apply-variables.ts';
+import { isStrictVolume, markStrict } from './minio-leftovers.ts';
 import { bucketDirectoriesOf, minioStoreOn } from './minio-store.ts';
 import { peerSetupOf } from './peers/peer-setup.ts';
 import { restorePrivateModes } from './private-modes.ts';
@@ -47,7 +48,7 @@ export async function prepareVolume(
   try {
     const directories = volume.hasMinioCommand ? await bucketDirectoriesOf(volume) : [];
     const ofVolume = await checkVolume(volume, directories);
-    const variables = readVariables(flags, environment, minioStoreOn(volume));
+    const variables = readVariables(flags, environment, minioStoreOn(volume), isStrictVolume(volume));
     const ofSetup = await setUp(volume, variables, directories);
     await applySettings(volume.configDirectory, variables.settings);
     // Child processes do not need the secret.
@@ -126,6 +127,7 @@ async function setUp(
     disks.length > 0 ? restoreConfig(setup, variables, disks) : writeNode(setup, variables);
   if (!setup.isWritten) await (peers === undefined ? found() : peers.writeNode(setup, found, disks));
   await applyVariables(configDirectory, variables);
+  await markStrict(volume);
   await setup.finish();
   if (!(await readdir(path)).some((name) => NODE_DIRECTORY.test(name)))
     throw misuse(`${recoveryAdvice(volume, disks)}.`);
@@ -139,7 +141,7 @@ export async function prepareForRecovery(
   flags: Flags,
   environment: NodeJS.ProcessEnv,
 ): Promise<readonly string[]> {
-  const variables = readVariables(flags, environment, minioStoreOn(volume));
+  const variables = readVariables(flags, environment, minioStoreOn(volume), isStrictVolume(volume));
   if (!isNewVolume(volume)) return restorePrivateModes(volume, variables.encryptionKeyFile);
   const disks = await survivingDisks(volume, variables);
   if (disks.length === 0) return [`${volume.path} holds no node, and no other disk of one was found`];
@@ -149,6 +151,7 @@ export async function prepareForRecovery(
   const setup = await openSetup(volume, variables, directories, disks);
   if (!setup.isWritten) await restoreConfig(setup, variables, disks);
   await applyVariables(volume.configDirectory, variables);
+  await markStrict(volume);
   await setup.finish();
   await applySettings(volume.configDirectory, variables.settings);
   return [...notices, recoveryAdvice(volume, disks)];

@@ -14,7 +14,9 @@ import { CORS_ORIGIN, DOMAIN } from '../../../contracts/config/settings/gateway.
 import type { BlobLayout } from '../../../storage/placement/blob-layout.ts';
 import { misuse, type Flags } from '../command.ts';
 import { firstOf, sourcesOf, type Environment, type Given } from '../s3d-flags.ts';
+import { settleLeftovers } from './minio-leftovers.ts';
 import type { MinioStore } from './minio-store.ts';
+import { leftoverVariables, MINIO_OFF, MINIO_ON } from './minio-variables.ts';
 import { erasureCodeIn, portIn } from '../values/numbers.ts';
 
 const ID_NAMES = ['PREDASTORE_ACCESS_KEY_ID', 'MINIO_ROOT_USER', 'MINIO_ACCESS_KEY'];
@@ -25,12 +27,6 @@ const SECRET_LENGTH = { min: 8, max: 128 };
 const MINIO_DEFAULT_KEY = { id: 'minioadmin', secret: 'minioadmin' };
 export const ALLOW_DEFAULT_KEY = 'set PREDASTORE_ALLOW_MINIOADMIN=on to allow minioadmin, for tests only';
 const DEFAULT_KEY_NOTICE = 'anyone who reaches this store can log in with minioadmin. Use it for tests only';
-/** The variables that only a store of `minio-store.ts` reads, and what other stores use instead. */
-const MINIO_SETTINGS: Readonly<Record<string, string | undefined>> = {
-  MINIO_DOMAIN: 'PREDASTORE_DOMAINS',
-  MINIO_API_CORS_ALLOW_ORIGIN: '`predastore config set s3.default_cors_origins`',
-  MINIO_SERVER_URL: 'PREDASTORE_PUBLIC_ENDPOINT',
-};
 export const NEW_SECRET = 'a random secret, such as the output of `openssl rand -hex 20`';
 
 /** Undefined: the variable is not set, so the node keeps what it has. */
@@ -44,6 +40,7 @@ export interface SetupVariables {
   readonly domains: readonly string[] | undefined;
   readonly corsOrigins: readonly string[] | undefined;
   readonly serverUrl: string | undefined;
+  readonly hasConsole: boolean | undefined;
   readonly minioStore: MinioStore;
   readonly encryptionKeyFile: string | undefined;
   /** The containers that form a cluster with this one. */
@@ -62,6 +59,7 @@ export function readVariables(
   flags: Flags,
   environment: Environment,
   minioStore: MinioStore,
+  isStrict: boolean,
 ): SetupVariables {
   const sources = sourcesOf(flags, environment);
   const variable = (name: string): Given | undefined => variableOf(environment, name);
@@ -70,7 +68,9 @@ export function readVariables(
   const region = checked(firstOf(REGION_NAMES, variable), REGION_NAME);
   const port = firstOf(sources, (source) => source('port'));
   const { domains, origins, url } = endpointVariables(environment, minioStore);
-  const used = [id, secret, region, domains, origins, url].map((given) => given?.from);
+  const browser = variableOf(isStrict ? environment : {}, 'MINIO_BROWSER');
+  const used = [id, secret, region, domains, origins, url, browser].map((given) => given?.from);
+  const unused = settleLeftovers(leftoverVariables(environment, used), isStrict);
   const allowsDefault = switchOf(variable('PREDASTORE_ALLOW_MINIOADMIN')) === true;
   const key =
     keyOf(id, secret, allowsDefault) ??
@@ -85,6 +85,7 @@ export function readVariables(
     domains: listOf(domains, DOMAIN),
     corsOrigins: listOf(origins, CORS_ORIGIN),
     serverUrl: checked(url, endpointUrl)?.text,
+    hasConsole: consoleOf(browser),
     minioStore,
     encryptionKeyFile: firstOf(sources, (source) => source('encryption-key-file'))?.text,
     peers: listOf(variable('PREDASTORE_PEERS'), dialHost),
@@ -92,12 +93,7 @@ export function readVariables(
     erasureCode: erasureCodeOf(variable('PREDASTORE_ERASURE_CODE')),
     disks: disksOf(variable('PREDASTORE_DISKS')),
     settings: variable('PREDASTORE_SETTINGS')?.text,
-    notices: [
-      ...Object.keys(environment)
-        .filter((name) => name.startsWith('MINIO_') && !used.includes(name))
-        .map(unusedNotice),
-      ...(key?.secret === MINIO_DEFAULT_KEY.secret ? [DEFAULT_KEY_NOTICE] : []),
-    ],
+    notices: [...unused, ...keyNotices(key)],
   };
 }
 
@@ -116,10 +112,14 @@ function endpointVariables(
   };
 }
 
-function unusedNotice(name: string): string {
-  const other = MINIO_SETTINGS[name];
-  if (other !== undefined) return `${name} has no effect on this store: use ${other}`;
-  return `${name} has no effect: docs/reference/container-image.md lists the variables of this image`;
+function keyNotices(key: SetupVariables['key']): readonly string[] {
+  return key?.secret === MINIO_DEFAULT_KEY.secret ? [DEFAULT_KEY_NOTICE] : [];
+}
+
+function consoleOf(browser: Given | undefined): boolean | undefined {
+  if (browser === undefined) return undefined;
+  if (MINIO_ON.test(browser.text) || MINIO_OFF.test(browser.text)) return MINIO_ON.test(browser.text);
+  throw misuse(`${browser.from} must be "on" or "off".`);
 }
 
 /** An empty variable counts as unset. Secrets of Kubernetes often end with a line break. */

@@ -89,10 +89,15 @@ export async function unmountedDisks(volume: string, disks: readonly string[]): 
   return disks.filter((_, at) => mounted[at] !== true);
 }
 
+/** Undefined where they cannot be known. */
+export async function mountPoints(): Promise<readonly string[] | undefined> {
+  const mounts = await ifExists(readFile('/proc/self/mountinfo', 'utf8'));
+  return mounts?.split('\n').flatMap((line) => line.split(' ')[MOUNT_POINT_COLUMN] ?? []);
+}
+
 /** Whether the path is on another mount than the root. True where that cannot be known. */
 export async function isMounted(path: string): Promise<boolean> {
-  const mounts = await ifExists(readFile('/proc/self/mountinfo', 'utf8'));
-  const points = mounts?.split('\n').flatMap((line) => line.split(' ')[MOUNT_POINT_COLUMN] ?? []);
+  const points = await mountPoints();
   // The kernel writes white space and backslashes as octal escapes.
   const escaped = path.replace(/[ \t\n\\]/g, (one) => `\\${one.charCodeAt(0).toString(8).padStart(3, '0')}`);
   return points?.some((point) => `${escaped}/`.startsWith(`${point}/`)) ?? true;
