@@ -1,10 +1,11 @@
 // This node's part in a change of the metadata members that any node coordinates. It answers the requests of
 // member-peers.ts, and keeps step with the other nodes during the restart that local-role.ts describes.
 
+import { isIPv6 } from 'node:net';
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { natsNodes, storageNodes } from '../../contracts/config/config.ts';
 import { present } from '../../base/core/assert.ts';
-import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import { invalidConfig, messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { RequestGate } from '../../s3/gateway/request-gate.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
@@ -19,11 +20,12 @@ import {
   type ServerPorts,
 } from './member-peers.ts';
 import type { KeeperParts, ServerKeeper } from './server-keeper.ts';
+import { VERSION_6 } from '../../contracts/cluster-version.ts';
 
 export const PAUSE_DRAIN_MS = 5_000;
 /** A pause ends by itself after this, because its coordinator may have died. */
 const PAUSE_MS = 20_000;
-const DIAL_MS = 5_000;
+const DIAL_MS = 10_000;
 const HANDOVER_STEP_MS = 10_000;
 /** A node that has not even connected to NATS this long after our own start has died. */
 const PEERS_CONNECT_MS = 3_000;
@@ -80,7 +82,7 @@ export class Participant implements PeerHandler {
       case 'prepare':
         return { ports: await this.#prepare(present(ports, 'the ports to prepare')) };
       case 'dial':
-        return dial(present(ports, 'the ports to dial'));
+        return this.#checkNewMember(present(ports, 'the ports to dial'));
       case 'pause':
         return this.#beginPause(nodes);
       case 'resume':
@@ -162,13 +164,30 @@ export class Participant implements PeerHandler {
     const own = layout.file.nodes.find(({ id }) => id === layout.self)?.natsServer;
     const { host, port, clusterPort } = own ?? { ...proposed, host: layout.node.host };
     const ports = { host, port, clusterPort };
+    // Releases up to 0.8.0 would write a nats.conf that does not parse, and their servers would stop.
+    if (isIPv6(host) && (this.metadata?.members.clusterVersion ?? 0) < VERSION_6)
+      throw invalidConfig(
+        'its IPv6 address needs this release on every node, and "predastore upgrade finalize"',
+      );
     await keeper.prepare(ports, async () => {
-      for (const { id } of natsNodes(layout.config)) {
-        const problem = (await this.peers.ask(id, { kind: 'dial', ports }, DIAL_MS))?.problem;
+      const members = natsNodes(layout.config);
+      for (const { id } of members) {
+        const reply = await this.peers.ask(id, { kind: 'dial', ports }, DIAL_MS);
+        // One of several members may be down, and the new one may be its replacement.
+        const problem = reply === undefined && members.length === 1 ? 'does not answer' : reply?.problem;
         if (problem !== undefined) throw new PredastoreError('peer-unreachable', `node ${id} ${problem}`);
       }
     });
     return host === layout.node.host ? { port, clusterPort } : ports;
+  }
+
+  async #checkNewMember(ports: ServerPorts): Promise<Omit<PeerReply, 'phase'>> {
+    const { host = '' } = ports;
+    const refusal = await this.#parts.keeper.requireRouteAccepted({ ...ports, host }).then(
+      () => undefined,
+      (error: unknown) => ({ problem: `could not add a route to it: ${messageOf(error)}` }),
+    );
+    return refusal ?? dial(ports);
   }
 
   async #beginPause(nodes: readonly number[]): Promise<Omit<PeerReply, 'phase'>> {

@@ -8,12 +8,14 @@
 //      election. Two servers that had elected a leader by themselves could not afford to lose one.
 //   4. While a recovery waits for every member, servers with empty stores elect no leader by themselves.
 //      A member that has kept its store might never join their Raft group.
+//   5. A node becomes a member only if its own nats-server and those of the members accept the configuration
+//      that results. So a new member cannot stop the servers that run.
 
 import { existsSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { once } from 'node:events';
 import { deriveNkey } from '../../net/bus/nkey.ts';
-import { natsNodes, type NatsNode } from '../../contracts/config/config.ts';
+import { natsNodes, type Config, type NatsNode } from '../../contracts/config/config.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { invalidConfig, PredastoreError } from '../../base/core/errors.ts';
@@ -33,6 +35,8 @@ import { natsBinaryFor } from '../nats-server/start-nats-server.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { LayoutExchange } from './layout-exchange.ts';
 import type { ServerPorts } from './member-peers.ts';
+import { resolveHost } from '../../base/platform/host-addresses.ts';
+import type { NodeId } from '../../base/core/ids.ts';
 
 export interface KeeperParts {
   readonly settings: NodeSettings;
@@ -84,6 +88,7 @@ export class ServerKeeper {
       await layout.saved();
       if (this.#server.isSingle && natsNodes(layout.config).length > 1) {
         if (!isViewClosed) return false;
+        await this.#requireAccepted(layout.config);
         await this.#stopServer();
       }
       if (isViewClosed) await this.#setOutdatedStoreAside();
@@ -114,10 +119,15 @@ export class ServerKeeper {
       if (layout.node.natsServer !== undefined) throw invalidConfig('it has a NATS server already');
       await this.withClusterKey(() => natsBinaryFor(settings, runtime.logger));
       await this.#retire();
+      const nodes = layout.config.nodes.map((node) =>
+        node.id === layout.self ? { ...node, natsServer: ports } : node,
+      );
+      await this.#requireAccepted({ ...layout.config, nodes });
+      const address = await resolveHost(ports.host);
       const listeners: Server[] = [];
       try {
         for (const port of [ports.port, ports.clusterPort]) {
-          const listener = createServer((socket) => socket.destroy()).listen(port, ports.host);
+          const listener = createServer((socket) => socket.destroy()).listen(port, address);
           listeners.push(listener);
           await once(listener, 'listening');
         }
@@ -125,6 +135,17 @@ export class ServerKeeper {
       } finally {
         for (const listener of listeners) listener.close();
       }
+    });
+  }
+
+  /** Checks that the server of this node would accept a route to a new member at `ports`. */
+  requireRouteAccepted(ports: Required<ServerPorts>): Promise<void> {
+    return this.#inTurn(() => {
+      const { config } = this.#parts.layout;
+      // The request does not name the new member, and a route needs only its address.
+      const id = (Math.max(...config.nodes.map((node) => node.id)) + 1) as NodeId;
+      const added = { id, host: ports.host, natsServer: ports, locations: {} };
+      return this.#requireAccepted({ ...config, nodes: [...config.nodes, added] });
     });
   }
 
@@ -164,6 +185,12 @@ export class ServerKeeper {
     this.#configured = servers;
     if (layout.record !== undefined || this.#server.isSingle) await exchange.serve(own);
     return true;
+  }
+
+  async #requireAccepted(config: Config): Promise<void> {
+    const node = natsNodes(config).find(({ id }) => id === this.#parts.layout.self);
+    if (node === undefined) return;
+    await this.withClusterKey((masterKey) => this.#server.requireAccepted(config, { node, masterKey }));
   }
 
   #membership(): Membership {

@@ -56,6 +56,8 @@ assert(STREAM_CHUNK_BYTES_MAX < MAX_PAYLOAD_BYTES, 'a chunk of a body stream fit
 export interface NatsConfInput {
   readonly config: Config;
   readonly node: NatsNode;
+  /** The IP address at which the server listens. Default: the host of `node`. */
+  readonly address?: string;
   /** The directory of the server's JetStream store, log and other files. */
   readonly directory: string;
   readonly masterKey: Uint8Array;
@@ -89,10 +91,10 @@ export function renderNatsConf(input: NatsConfInput): string {
     ? 'sync_interval: always'
     : '# sync_interval: given up by the operator';
   const monitor =
-    natsServer.monitorPort === undefined ? '' : `http: ${address(natsServer.host, natsServer.monitorPort)}\n`;
+    natsServer.monitorPort === undefined ? '' : `http: ${listenAt(input, natsServer.monitorPort)}\n`;
   return `# Written by s3d at every start: changes are lost.
 server_name: ${natsServerName(node)}
-${tags(input)}listen: ${address(natsServer.host, natsServer.port)}
+${tags(input)}listen: ${listenAt(input, natsServer.port)}
 ${monitor}max_payload: ${MAX_PAYLOAD_BYTES}
 max_pending: ${MAX_PENDING_BYTES}
 max_control_line: ${MAX_CONTROL_LINE_BYTES}
@@ -159,7 +161,8 @@ function limited(masterKey: Uint8Array, role: NatsRole | DebugRole): string {
 }
 
 /** A single server gets no cluster block, because JetStream would wait for peers forever. */
-function cluster({ config, node, masterKey, tls, voters }: NatsConfInput): string {
+function cluster(input: NatsConfInput): string {
+  const { config, node, masterKey, tls, voters } = input;
   const others = natsNodes(config).filter((other) => other.id !== node.id);
   if (others.length === 0) return '';
   const password = deriveSecret(masterKey, 'nats route v1').toString('hex');
@@ -170,7 +173,7 @@ function cluster({ config, node, masterKey, tls, voters }: NatsConfInput): strin
   return `
 cluster {
   name: predastore
-  listen: ${address(node.natsServer.host, node.natsServer.clusterPort)}
+  listen: ${listenAt(input, node.natsServer.clusterPort)}
   no_advertise: true
   ping_interval: "${ROUTE_PINGS.intervalS}s"
   ping_max: ${ROUTE_PINGS.unansweredMax}
@@ -182,8 +185,8 @@ ${routes.join('\n')}
 `;
 }
 
-function address(host: string, port: number): string {
-  return quoted(joinHostPort({ host, port }));
+function listenAt({ node, address }: NatsConfInput, port: number): string {
+  return quoted(joinHostPort({ host: address ?? node.natsServer.host, port }));
 }
 
 function quoted(text: string): string {

@@ -24,6 +24,7 @@ import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { natsStoreOf, type NatsConfInput } from './nats-conf.ts';
 import type { NatsSupervisor } from './nats-supervisor.ts';
+import { resolveHost } from '../../base/platform/host-addresses.ts';
 
 /** The content of the restore marker if no record is lost. Any other restore is provisional. */
 export const CARRIED_OVER = 'carried over\n';
@@ -116,7 +117,7 @@ async function completeView(plan: CarryOverPlan, directory: string, runtime: Run
 }
 
 async function unusedPort(host: string): Promise<number> {
-  const probe = createServer().listen(0, host);
+  const probe = createServer().listen(0, await resolveHost(host));
   await once(probe, 'listening');
   const address = probe.address();
   await once(probe.close(), 'close');

@@ -1,5 +1,8 @@
-// Starts the embedded NATS server of this node, if the configuration gives it one.
+// Starts the embedded NATS server of this node, if the configuration gives it one, and has nats-server check
+// a configuration before the node relies on it.
 
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { certificateFilesIn } from '../../net/pki/certificate-files.ts';
 import { natsEncrypted, type Config, type NatsNode } from '../../contracts/config/config.ts';
 import {
@@ -13,12 +16,14 @@ import { cacheDirectoryFor } from './cache-directory.ts';
 import { ensureNatsServer } from './nats-binary.ts';
 import { issueNatsCertificate, natsAuthorityPem } from '../../net/pki/nats-certificates.ts';
 import { natsServerName, renderNatsConf, type NatsConfInput } from './nats-conf.ts';
-import { NatsSupervisor } from './nats-supervisor.ts';
+import { natsConfFile, NatsSupervisor } from './nats-supervisor.ts';
 import { carryOverSingleServer, type CarryOverPlan } from './single-server-store.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import { requireAcceptedFile } from './server-program.ts';
 
-export type NatsServerPlan = Omit<CarryOverPlan, 'settings' | 'startServer'> & Pick<NatsConfInput, 'voters'>;
+export type NatsServerPlan = Omit<CarryOverPlan, 'settings' | 'startServer'> &
+  Pick<NatsConfInput, 'voters' | 'address'>;
 
 export async function startNatsServer(
   settings: NodeSettings,
@@ -44,6 +49,26 @@ export async function startNatsServer(
     });
   await carryOverSingleServer({ ...plan, settings, startServer }, runtime);
   return startServer(settings.config, plan.node);
+}
+
+/** Throws `server-unsuitable` if nats-server would refuse this configuration. A running server is untouched. */
+export async function requireAcceptedConf(
+  settings: NodeSettings,
+  plan: NatsServerPlan,
+  runtime: Runtime,
+): Promise<void> {
+  const { config, natsServerEnvironment } = settings;
+  const binary = await natsBinaryFor(settings, runtime.logger);
+  const directory = join(plan.directory, 'check');
+  await makePrivateDirectory(directory);
+  try {
+    const tls = natsEncrypted(config) && { tls: certificateFilesIn(directory) };
+    if (tls !== false) await writeCertificate({ ...plan, directory }, runtime);
+    await replaceFile(natsConfFile(directory), renderNatsConf({ ...plan, config, ...tls }), PRIVATE_MODE);
+    await requireAcceptedFile(binary, natsConfFile(directory), natsServerEnvironment);
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
 }
 
 /** Finds the nats-server binary, or downloads it. */

@@ -54,7 +54,7 @@ beforeAll(async () => {
   machines = await Machines.create();
   const server = await ensureNatsServer({ cacheDirectory: resolve('.cache'), logger: silentLogger });
   const NATS_SERVER_BIN = join(machines.directory, 'nats-server');
-  const wait = `case "$*" in *nats.conf*) while [ -e ${hold()} ]; do sleep 0.1; done;; esac`;
+  const wait = `case "$*" in -c*nats.conf*) while [ -e ${hold()} ]; do sleep 0.1; done;; esac`;
   await writeFile(NATS_SERVER_BIN, `#!/bin/sh\n${wait}\nexec ${server} "$@"\n`, { mode: 0o700 });
   first = machines.add();
   [second, third] = [1, 2].map(() => machines.add({ environment: { NATS_SERVER_BIN } }));

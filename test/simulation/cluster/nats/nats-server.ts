@@ -26,7 +26,8 @@ export function natsServerProgram(network: Network): Program {
     if (option === '--version') {
       process.write(`nats-server: v${SERVER_VERSION}\n`, 'stdout');
       process.exit(0);
-    } else if (option === '-c' && file !== undefined) NatsServer.start({ process, network, inTransit }, file);
+    } else if (option === '-t') process.exit(0);
+    else if (option === '-c' && file !== undefined) NatsServer.start({ process, network, inTransit }, file);
     else notImplemented(`the command line ${process.argv.join(' ')}`);
   };
 }
