@@ -12,10 +12,13 @@ import { ownerOf, type SocketOwner } from './socket-owner.ts';
 import type { Port } from '../base/platform/port-probe.ts';
 import { PassingCondition } from '../base/core/passing-condition.ts';
 import { joinHostPort } from '../base/core/host-port.ts';
+import { listeningAddresses, resolveHost } from '../base/platform/host-addresses.ts';
 
 export interface ListenerAddress extends Port {
   /** The service that listens at the address. */
   readonly what: string;
+  /** nats-server listens at only one address of a name. */
+  readonly isOfNats?: true;
 }
 
 /** Why a node cannot listen; `problem` ends without a full stop. */
@@ -111,7 +114,7 @@ function natsAddressesOf({ config, node }: ListeningNode): readonly ListenerAddr
   if (servers.length > 1) places.push({ host, port: clusterPort, protocol: 'tcp', what: 'NATS routes' });
   if (monitorPort !== undefined)
     places.push({ host, port: monitorPort, protocol: 'tcp', what: 'NATS monitoring' });
-  return places;
+  return places.map((place) => ({ ...place, isOfNats: true }));
 }
 
 function isSame(one: ListenerAddress, other: ListenerAddress): boolean {
@@ -119,7 +122,17 @@ function isSame(one: ListenerAddress, other: ListenerAddress): boolean {
 }
 
 /** Binds the address briefly, and resolves with the error, if any. */
-function tryToListen({ host, port, protocol }: ListenerAddress): Promise<Error | undefined> {
+async function tryToListen(place: ListenerAddress): Promise<unknown> {
+  const { host, isOfNats } = place;
+  try {
+    const address = isOfNats ? await resolveHost(host) : (await listeningAddresses(host))[0];
+    return await tryToBind({ ...place, host: address });
+  } catch (error) {
+    return error;
+  }
+}
+
+function tryToBind({ host, port, protocol }: Port): Promise<Error | undefined> {
   return new Promise((resolve) => {
     if (protocol === 'tcp') {
       const server = createServer();
@@ -136,7 +149,7 @@ function tryToListen({ host, port, protocol }: ListenerAddress): Promise<Error |
   });
 }
 
-export async function explainListenError(place: ListenerAddress, error: Error): Promise<ListenProblem> {
+export async function explainListenError(place: ListenerAddress, error: unknown): Promise<ListenProblem> {
   const { host, port, what } = place;
   switch (systemCodeOf(error)) {
     case 'EADDRINUSE':

@@ -1,5 +1,5 @@
 // Resolves the name of a node. A name can have IPv4 and IPv6 addresses, in an order that differs between
-// programs and machines. So every listener of a node binds the one address that `resolveHost` chooses, and
+// programs and machines. So every listener of a node binds the address that `resolveHost` chooses, and
 // a connection or a probe tries all of `resolveAll`.
 
 import { lookup } from 'node:dns/promises';
@@ -25,6 +25,15 @@ export async function resolveHost(host: string): Promise<string> {
   const ordered = addresses.toSorted((a, b) => Number(isIPv4(b)) - Number(isIPv4(a)));
   for (const address of ordered) if (await isOwnAddress(address)) return address;
   return addresses.find((address) => isIPv4(address)) ?? addresses[0];
+}
+
+/**
+ * Where a listener for S3 or shards binds: at `resolveHost`, and before that at the first address of the
+ * system if that is another one. Releases up to 0.8.0 listen only there, and connect to shards only there.
+ */
+export async function listeningAddresses(host: string): Promise<readonly [string, ...string[]]> {
+  const [[first], chosen] = await Promise.all([resolveAll(host), resolveHost(host)]);
+  return first !== chosen && (await isOwnAddress(first)) ? [first, chosen] : [chosen];
 }
 
 async function isOwnAddress(address: string): Promise<boolean> {

@@ -3,12 +3,12 @@
 
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
-import { lookup } from 'node:dns/promises';
 import { connect, createServer, isIPv6, type Socket as TcpSocket } from 'node:net';
 import { messageOf, systemCodeOf } from '../core/errors.ts';
 import { lagFree, type Timer } from './clock.ts';
 import type { Runtime } from './runtime.ts';
 import { joinHostPort } from '../core/host-port.ts';
+import { resolveAll, resolveHost } from './host-addresses.ts';
 
 const PROBE_TIMEOUT_MS = 3_000;
 /** A full link drops packets. This allows several attempts in the second for which a status waits. */
@@ -47,26 +47,40 @@ export function portText({ host, port, protocol }: Port): string {
   return `${joinHostPort({ host, port })}/${protocol}`;
 }
 
+/** Tries every address of a name, and resolves with the best result. */
 export function probePort(target: Port, runtime: ProbeRuntime): Promise<ProbeResult> {
   return new Promise((resolve) => {
     const ended = new AbortController();
-    const timer = lagFree(runtime.clock).after(PROBE_TIMEOUT_MS, () => finish({ kind: 'silent' }));
+    const results = new Map<string, ProbeResult>();
     const finish: Finish = (result) => {
       timer.cancel();
       ended.abort();
       resolve(result);
     };
-    lookup(target.host)
-      .then(({ address, family }) => {
+    const finishWithBest = (): void => finish(bestOf([...results.values()]));
+    const timer = lagFree(runtime.clock).after(PROBE_TIMEOUT_MS, () =>
+      finish(bestOf([...results.values(), { kind: 'silent' }])),
+    );
+    resolveAll(target.host)
+      .then((addresses) => {
         if (ended.signal.aborted) return;
-        const close =
-          target.protocol === 'tcp'
-            ? probeTcp(address, target.port, runtime, finish)
-            : probeQuic({ address, family, port: target.port }, runtime, finish);
-        ended.signal.addEventListener('abort', close);
+        const probe = target.protocol === 'tcp' ? probeTcp : probeQuic;
+        for (const address of addresses) {
+          const close = probe(address, target.port, runtime, (result) => {
+            results.set(address, result);
+            if (result.kind === 'open' || results.size === addresses.length) finishWithBest();
+          });
+          ended.signal.addEventListener('abort', close);
+        }
       })
       .catch((error: unknown) => finish(resultOf(error)));
   });
+}
+
+/** A refusal outranks silence, because it shows that packets reach the machine. */
+function bestOf(results: readonly ProbeResult[]): ProbeResult {
+  const rank = ({ kind }: ProbeResult): number => ['open', 'refused', 'silent', 'error'].indexOf(kind);
+  return results.reduce((best, result) => (rank(result) < rank(best) ? result : best));
 }
 
 /** The kernel repeats a lost SYN only after a second, so further connections are opened until then. */
@@ -87,14 +101,15 @@ function probeTcp(host: string, port: number, { clock }: ProbeRuntime, finish: F
 
 /** Offers a reserved QUIC version, which a server answers with a Version Negotiation packet (RFC 9000, 6). */
 function probeQuic(
-  { address, family, port }: { readonly address: string; readonly family: number; readonly port: number },
+  address: string,
+  port: number,
   { clock, random }: ProbeRuntime,
   finish: Finish,
 ): () => void {
   const id = random.bytes(CONNECTION_ID_BYTES);
   const packet = Buffer.alloc(QUIC_DATAGRAM_BYTES);
   packet.set([0xc0, 0x1a, 0x2a, 0x3a, 0x4a, id.length, ...id, id.length, ...id]);
-  const socket = createSocket(family === 6 ? 'udp6' : 'udp4');
+  const socket = createSocket(isIPv6(address) ? 'udp6' : 'udp4');
   let resend: Timer | undefined;
   const send = (): void => {
     socket.send(packet, (error) => {
@@ -119,10 +134,12 @@ export async function answerProbes({
   port,
   protocol,
 }: Port): Promise<{ close(): Promise<void> } | undefined> {
+  const [resolved] = await Promise.allSettled([resolveHost(host)]);
+  if (resolved.status === 'rejected') return undefined;
   const listener =
     protocol === 'tcp'
-      ? createServer((socket) => socket.destroy()).listen({ host, port, exclusive: true })
-      : quicResponder(host, port);
+      ? createServer((socket) => socket.destroy()).listen({ host: resolved.value, port, exclusive: true })
+      : quicResponder(resolved.value, port);
   const close = (): Promise<void> => new Promise((resolve) => listener.close(() => resolve()));
   const [bound] = await Promise.allSettled([once(listener, 'listening')]);
   if (bound.status === 'fulfilled') return { close };

@@ -6,7 +6,6 @@
 // sockets within UNTAKEN_MS, whatever it waits for, because their connections get no answer meanwhile.
 
 import { spawn } from 'node:child_process';
-import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { isIPv6, Socket, SocketAddress, type AddressInfo } from 'node:net';
@@ -16,6 +15,7 @@ import { messageOf, PredastoreError } from '../core/errors.ts';
 import type { Clock } from './clock.ts';
 import type { ListenAddress } from './listening-socket.ts';
 import type { Logger } from './log.ts';
+import { resolveHost } from './host-addresses.ts';
 
 /** The unit file repeats these two names. */
 const SOCKET_NAME = 'port';
@@ -98,7 +98,7 @@ export class SocketStore {
   /** The socket that the previous process had at this address, if there is one. */
   async take({ host, port }: ListenAddress): Promise<Socket | undefined> {
     if (!this.inheritedPorts.includes(port)) return undefined;
-    const { address } = await lookup(host);
+    const address = await resolveHost(host);
     await this.#closingUntaken;
     const wanted = new SocketAddress({ address, family: isIPv6(address) ? 'ipv6' : 'ipv4' }).address;
     const found = [...this.#inherited].find(

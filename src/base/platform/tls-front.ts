@@ -4,7 +4,6 @@
 // Clients and certificates that rustls does not support are passed to Node.js (tls-fallback.ts). Without the
 // native core, the caller uses a TLS server of Node.js instead.
 
-import { lookup } from 'node:dns/promises';
 import type { Socket } from 'node:net';
 import { availableParallelism } from 'node:os';
 import { getSystemErrorName } from 'node:util';
@@ -23,6 +22,7 @@ import { descriptorOf, type ListenAddress } from './listening-socket.ts';
 import { SecuredSocket, type Lender, type Received } from './secured-socket.ts';
 import { TlsFallback } from './tls-fallback.ts';
 import { joinHostPort } from '../core/host-port.ts';
+import { resolveHost } from './host-addresses.ts';
 
 /** `certificate`: the client rejected ours. `closed`: the client hung up during the handshake. */
 export type HandshakeReason = (typeof HANDSHAKE_REASONS)[number];
@@ -213,7 +213,7 @@ export class TlsFront {
  */
 export async function openTlsFront(options: FrontOptions, core = nativeCore): Promise<TlsFront | undefined> {
   if (core === null) return undefined;
-  const { address } = await lookup(options.host);
+  const address = await resolveHost(options.host);
   try {
     return new TlsFront(core, address, options);
   } catch (error) {

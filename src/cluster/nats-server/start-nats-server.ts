@@ -51,7 +51,7 @@ export async function startNatsServer(
   return startServer(settings.config, plan.node);
 }
 
-/** Throws `server-unsuitable` if nats-server would refuse this configuration. A running server is untouched. */
+/** Throws `server-unsuitable` if nats-server would refuse this configuration. It changes nothing. */
 export async function requireAcceptedConf(
   settings: NodeSettings,
   plan: NatsServerPlan,

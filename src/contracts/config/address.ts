@@ -1,8 +1,9 @@
 // Validates and classifies the host addresses in the configuration: listen addresses, and addresses that
 // other nodes connect to.
 
-import { isIP, isIPv4 } from 'node:net';
+import { isIP, isIPv4, SocketAddress } from 'node:net';
 import type { Check } from './schema.ts';
+import { plainAddress } from '../../base/core/ip-range.ts';
 
 const HOST_NAME =
   /^(?=.{1,253}$)[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?)*$/;
@@ -40,6 +41,18 @@ export const dialHost: Check = (host) =>
   isWildcard(host)
     ? [`"${host}" is a wildcard address`, 'Use the address that other nodes connect to.']
     : listenHost(host);
+
+/** An address that an operator gives a node. */
+export const nodeHost: Check = (host) =>
+  dialHost(host) ??
+  (/^fe[89ab].:|%/i.test(host)
+    ? [`"${host}" is valid only on one link`, 'Use a global or a unique local IPv6 address, or a name.']
+    : undefined);
+
+/** An IPv6 address has many spellings. Hosts are compared as text, so a node gets that of the system. */
+export function canonicalHost(host: string): string {
+  return isIP(host) === 6 ? plainAddress(new SocketAddress({ address: host, family: 'ipv6' }).address) : host;
+}
 
 /** The host of a valid URL, without the brackets of an IPv6 address. */
 export function hostOfUrl(url: string): string {

@@ -8,7 +8,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { isLoopback } from '../../base/core/ip-range.ts';
 import { present } from '../../base/core/assert.ts';
-import { PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
+import { messageOf, PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
 import { nativeCore } from '../../base/native/addon.ts';
 import { descriptorsLimit } from '../../base/platform/process-usage.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -21,6 +21,7 @@ import { CONNECTIONS_MAX, type Listener, type ListenOptions } from '../gateway/l
 import type { SiteRouter } from '../gateway/operation.ts';
 import type { RequestGate } from '../gateway/request-gate.ts';
 import { joinHostPort } from '../../base/core/host-port.ts';
+import { listeningAddresses } from '../../base/platform/host-addresses.ts';
 
 const MAIN_SETTING = '[s3] port';
 const PLAIN_SETTING = '[s3] http_port';
@@ -61,6 +62,10 @@ export interface ListenersParts extends Pick<Runtime, 'clock' | 'logger' | 'metr
 
 interface Wanted extends ListenerPlan {
   readonly host: string;
+  /** The IP address that it binds. */
+  readonly address: string;
+  /** It serves the second of the `listeningAddresses` of its host, without which the node starts too. */
+  readonly isSecond: boolean;
   readonly minVersion: Config['s3']['minTlsVersion'];
 }
 
@@ -72,9 +77,9 @@ export interface OpenListener {
 
 export class Listeners {
   readonly #parts: ListenersParts;
-  /** By setting. */
+  /** By `keyOf`. */
   readonly #open = new Map<string, OpenListener>();
-  #ofBalancer: Pick<OpenListener, 'plan' | 'connectionsMax'> | undefined;
+  #ofBalancer: readonly Pick<OpenListener, 'plan' | 'connectionsMax'>[] = [];
   #handshakeFailures: HandshakeFailures | undefined;
 
   constructor(parts: ListenersParts) {
@@ -86,6 +91,12 @@ export class Listeners {
     return present(this.#open.get(MAIN_SETTING), 'the S3 listener');
   }
 
+  /** The listeners of the S3 endpoint at each of its addresses, `main` first. */
+  get ofEndpoint(): readonly OpenListener[] {
+    const open = [...this.#open.values()];
+    return [this.main, ...open.filter(({ plan }) => plan.setting === MAIN_SETTING && plan.isSecond)];
+  }
+
   /** Whether this process listens on the port already. */
   has(port: number): boolean {
     const own = [...this.#open.values()].map(({ plan }) => plan.port);
@@ -95,19 +106,22 @@ export class Listeners {
   /** Call it while no request is running, because a listener that is replaced cuts its connections. */
   async apply(plan: ListenersPlan): Promise<void> {
     const { store } = this.#parts;
-    const all = wantedBy(plan);
-    const plain = all.find(({ setting, host }) => setting === PLAIN_SETTING && !isLocalTo(plan.node, host));
-    const ofBalancer = balancersOf(plan).length > 0 ? plain : undefined;
-    const wanted = all.filter((one) => one !== ofBalancer);
-    const inherited = await Promise.all(wanted.map(async (one) => store?.take(one)));
+    const all = await wantedBy(plan);
+    const plain = all.filter(({ setting, host }) => setting === PLAIN_SETTING && !isLocalTo(plan.node, host));
+    const ofBalancer = balancersOf(plan).length > 0 ? plain : [];
+    const wanted = all.filter((one) => !ofBalancer.includes(one));
+    const inherited = await Promise.all(
+      wanted.map(async (one) => store?.take({ host: one.address, port: one.port })),
+    );
     const identities = wanted.map(identityOf);
     const outdated = [...this.#open.values()].filter((open) => !identities.includes(identityOf(open.plan)));
     if (outdated.length > 0 || store?.inheritedPorts[0] !== undefined) await store?.clear();
     await this.#close(outdated, 0);
     const connectionsMax = connectionsFor(all, descriptorsLimit());
-    this.#ofBalancer = ofBalancer && { plan: ofBalancer, connectionsMax };
+    this.#ofBalancer = ofBalancer.map((one) => ({ plan: one, connectionsMax }));
     for (const [index, one] of wanted.entries()) {
-      const open = this.#open.get(one.setting) ?? (await this.#listen(one, connectionsMax, inherited[index]));
+      const open = this.#open.get(keyOf(one)) ?? (await this.#listen(one, connectionsMax, inherited[index]));
+      if (open === undefined) continue;
       const { listener } = open;
       open.plan = one;
       one.certificate?.follow((next) => listener.secure({ ...next, minVersion: one.minVersion }));
@@ -117,20 +131,25 @@ export class Listeners {
 
   /** systemd does not get this socket, because it would accept connections between two processes. */
   async openForBalancer(): Promise<void> {
-    if (this.#ofBalancer === undefined || this.#open.has(PLAIN_SETTING)) return;
-    await this.#listen(this.#ofBalancer.plan, this.#ofBalancer.connectionsMax, undefined);
+    for (const { plan, connectionsMax } of this.#ofBalancer)
+      if (!this.#open.has(keyOf(plan))) await this.#listen(plan, connectionsMax, undefined);
   }
 
   /** Requests that are running may take `drainMs`. */
   async closeForBalancer(drainMs: number): Promise<void> {
-    const open = this.#ofBalancer && this.#open.get(PLAIN_SETTING);
-    if (open !== undefined) await this.#close([open], drainMs);
+    const open = this.#ofBalancer.flatMap(({ plan }) => this.#open.get(keyOf(plan)) ?? []);
+    await this.#close(open, drainMs);
   }
 
   /** Logs what is served where. */
   announce(): void {
-    for (const { serves, host, port, details } of [...this.#open.values()].map(({ plan }) => plan))
-      this.#parts.logger.info(`serving ${serves}`, { host, port, ...details });
+    for (const { serves, host, address, port, details } of [...this.#open.values()].map(({ plan }) => plan))
+      this.#parts.logger.info(`serving ${serves}`, {
+        host,
+        ...(address !== host && { address }),
+        port,
+        ...details,
+      });
   }
 
   /** Replies that are still being sent may take `drainMs`. */
@@ -139,30 +158,40 @@ export class Listeners {
   }
 
   async #close(listeners: readonly OpenListener[], drainMs: number): Promise<void> {
-    for (const { plan } of listeners) this.#open.delete(plan.setting);
+    for (const { plan } of listeners) this.#open.delete(keyOf(plan));
     await Promise.all(listeners.map(({ listener }) => listener.close(drainMs)));
   }
 
   /** If the address is in use, the error names the setting. */
-  async #listen(plan: Wanted, connectionsMax: number, inherited: Socket | undefined): Promise<OpenListener> {
-    const { setting, host, port, certificate, minVersion, openFront } = plan;
+  async #listen(
+    plan: Wanted,
+    connectionsMax: number,
+    inherited: Socket | undefined,
+  ): Promise<OpenListener | undefined> {
+    const key = keyOf(plan);
+    const { setting, address: host, port, certificate, minVersion, openFront } = plan;
     const { gate, clock, logger, metrics, handle, shouldReconnect } = this.#parts;
     const handshakeFailures = (this.#handshakeFailures ??= new HandshakeFailures(metrics, logger));
     try {
       const listener = await openGatedListener(
-        (request, response) => handle(request, response, (this.#open.get(setting)?.plan ?? plan).site),
+        (request, response) => handle(request, response, (this.#open.get(key)?.plan ?? plan).site),
         { gate, clock, logger, handshakeFailures },
         {
           ...{ host, port, inherited, connectionsMax },
           ...(certificate && { tls: { ...certificate.current, minVersion } }),
           ...(openFront && { openFront }),
-          ...(setting === MAIN_SETTING && { shouldReconnect }),
+          ...(key === MAIN_SETTING && { shouldReconnect }),
         },
       );
       const open = { listener, connectionsMax, plan };
-      this.#open.set(setting, open);
+      this.#open.set(key, open);
       return open;
     } catch (error) {
+      if (plan.isSecond) {
+        const details = { host: plan.host, reason: messageOf(error) };
+        logger.warn(`${plan.serves} is served at only one address of the name`, details);
+        return undefined;
+      }
       if (systemCodeOf(error) !== 'EADDRINUSE') throw error;
       const who = 'another program or another node on this machine is listening there';
       const problem = `${setting}: ${joinHostPort({ host, port })} is taken: ${who}`;
@@ -187,7 +216,12 @@ function isLocalTo(node: ListenersPlan['node'], host: string): boolean {
   return isLoopback(host) && !isLoopback(node.host);
 }
 
-function wantedBy({ config, node, certificate, ofFeatures }: ListenersPlan): readonly Wanted[] {
+async function wantedBy({
+  config,
+  node,
+  certificate,
+  ofFeatures,
+}: ListenersPlan): Promise<readonly Wanted[]> {
   const { gateway } = node;
   if (gateway === undefined) return [];
   const details = { tls: certificate !== undefined };
@@ -198,12 +232,23 @@ function wantedBy({ config, node, certificate, ofFeatures }: ListenersPlan): rea
     ...ofFeatures,
   ];
   const minVersion = config.s3.minTlsVersion;
-  return plans.map((plan) => ({ ...plan, host: plan.host ?? gateway.host, minVersion }));
+  const wanted = plans.map(async (plan) => {
+    const host = plan.host ?? gateway.host;
+    const addresses = await listeningAddresses(host);
+    return addresses.map((address, index) => ({ ...plan, host, address, isSecond: index > 0, minVersion }));
+  });
+  // An address that a setting names itself goes to the listener of that setting.
+  return (await Promise.all(wanted)).flat().toSorted((a, b) => Number(a.isSecond) - Number(b.isSecond));
+}
+
+function keyOf({ setting, isSecond }: Wanted): string {
+  return isSecond ? `${setting}, second address` : setting;
 }
 
 /** A changed connection limit is not worth cutting the connections for. */
-function identityOf({ setting, host, port, certificate, minVersion, frontSettings }: Wanted): string {
-  return JSON.stringify([setting, host, port, certificate && minVersion, frontSettings]);
+function identityOf(plan: Wanted): string {
+  const { address, port, certificate, minVersion, frontSettings } = plan;
+  return JSON.stringify([keyOf(plan), address, port, certificate && minVersion, frontSettings]);
 }
 
 /**

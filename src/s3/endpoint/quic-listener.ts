@@ -11,7 +11,7 @@ import type { OpenListener } from './listeners.ts';
 /** Where there is none, other sites use HTTPS. */
 export async function openQuicListener(
   config: Config,
-  { listener, plan: { host, certificate } }: OpenListener,
+  { listener, plan: { address: host, certificate } }: OpenListener,
   { clock, logger }: Pick<Runtime, 'clock' | 'logger'>,
 ): Promise<HttpQuicServer | undefined> {
   const { quicPort: port = listener.port } = config.s3;

@@ -54,7 +54,7 @@ export class S3Endpoint {
   #handler: RequestHandler | undefined;
   /** These two last through a change of role, but not through a restart, which may change their settings. */
   #workers: WorkerPool | undefined;
-  #quic: HttpQuicServer | undefined;
+  #quic: readonly (HttpQuicServer | undefined)[] = [];
   #balancers: readonly string[] = [];
   #isAnnounced = false;
   #release: (() => void) | undefined;
@@ -113,16 +113,20 @@ export class S3Endpoint {
         import('./quic-listener.ts'),
       ]);
     const isFirst = !this.#isAnnounced;
-    const { main } = this.#listeners;
+    const { main, ofEndpoint } = this.#listeners;
     if (isFirst) {
       const parts = { gate: this.gate, consoleDirectory: CONSOLE_DIRECTORY };
       this.#workers = createGatewayWorkers(plan, parts, this.#runtime);
-      this.#quic = await openQuicListener(plan.config, main, given);
+      this.#quic = await Promise.all(ofEndpoint.map((open) => openQuicListener(plan.config, open, given)));
     }
     const own = { ...given, readiness: async () => this.#readinessWhileHeld() ?? this.#probe(plan) };
     this.#handler = new RequestHandler(this.#workers?.connect(own, plan.isLogged) ?? own);
     if (isFirst && this.#workers !== undefined) {
-      const address = { host: main.plan.host, port: main.listener.port, connectionsMax: main.connectionsMax };
+      const address = {
+        host: main.plan.address,
+        port: main.listener.port,
+        connectionsMax: main.connectionsMax,
+      };
       await startGatewayWorkers(this.#workers, plan, address);
     }
     if (!this.isEnding) await this.#listeners.openForBalancer();
@@ -188,8 +192,8 @@ export class S3Endpoint {
 
   async #closeQuic(): Promise<void> {
     const quic = this.#quic;
-    this.#quic = undefined;
-    await quic?.close();
+    this.#quic = [];
+    await Promise.all(quic.flatMap((server) => server?.close() ?? []));
   }
 
   async #probe(plan: EndpointPlan): Promise<Readiness> {

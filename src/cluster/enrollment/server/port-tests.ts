@@ -3,7 +3,6 @@
 // Invariant: a node probes only the cluster's own ports, and the ports of the new node at the address that
 // the request comes from. The caller has verified the token.
 
-import { lookup } from 'node:dns/promises';
 import { BlockList, isIPv6 } from 'node:net';
 import { MEMBERS_MIN } from '../../members/member-plan.ts';
 import { isWildcard } from '../../../contracts/config/address.ts';
@@ -16,6 +15,7 @@ import { plainAddress } from '../../../base/core/ip-range.ts';
 import { probePort } from '../../../base/platform/port-probe.ts';
 import type { PortPlan, ProbeReply } from '../join-protocol.ts';
 import type { EnrollmentParts } from './enrollment-parts.ts';
+import { resolveAll } from '../../../base/platform/host-addresses.ts';
 
 type Machine = Pick<OwnNode, 'host' | 'shardPort'> & { readonly id: number };
 
@@ -53,14 +53,14 @@ export async function probeMachine(
   sender: string | undefined,
 ): Promise<ProbeReply> {
   const ports = ownPortsOf(parts, machine);
-  const addresses = await lookup(machine.host, { all: true }).catch((error: unknown) => {
+  const addresses = await resolveAll(machine.host).catch((error: unknown) => {
     parts.logger.warn('cannot resolve the name of a joining machine', { reason: messageOf(error) });
     return undefined;
   });
   if (addresses === undefined) return { results: ports.map((port) => ({ ...port, result: 'unresolved' })) };
   const host = plainAddress(sender ?? '');
   const known = new BlockList();
-  for (const { address } of addresses) known.addAddress(address, familyOf(address));
+  for (const address of addresses) known.addAddress(address, familyOf(address));
   if (!known.check(host, familyOf(host))) return { results: [] };
   const probe = async (port: NodePort): Promise<ProbeReply['results'][number]> => {
     const { kind } = await probePort({ ...port, host }, parts);

@@ -177,7 +177,7 @@ function openConnection(endpoint: Endpoint, localAddress?: string): Promise<TLSS
   const { host, port } = endpoint;
   return new Promise((resolve, reject) => {
     const name = isIP(host) === 0 ? { servername: host } : {};
-    const from = localAddress === undefined ? {} : { localAddress };
+    const from = localAddress === undefined ? {} : { localAddress, family: isIP(localAddress) };
     const socket = connect({
       host,
       port,
@@ -188,13 +188,7 @@ function openConnection(endpoint: Endpoint, localAddress?: string): Promise<TLSS
     });
     socket.on('timeout', () => socket.destroy(new Error('no answer in time')));
     socket.on('error', (error) => {
-      reject(
-        new PredastoreError(
-          'peer-unreachable',
-          `${joinHostPort(endpoint)}: ${messageOf(error).trim()}`,
-          error,
-        ),
-      );
+      reject(new PredastoreError('peer-unreachable', `${joinHostPort(endpoint)}: ${reasonOf(error)}`, error));
     });
     socket.once('secureConnect', () => resolve(socket));
   });
@@ -231,4 +225,10 @@ function documentOf<T>(name: string, { status, text: body }: TextResponse, check
 
 function rejected(message: string): PredastoreError {
   return new PredastoreError('peer-rejected', message);
+}
+
+/** If no address of a name answers, Node.js reports an error without a message that holds one for each. */
+function reasonOf(error: unknown): string {
+  const errors: readonly unknown[] = error instanceof AggregateError ? error.errors : [error];
+  return errors.map((one) => messageOf(one).trim()).join(', ');
 }

@@ -23,6 +23,7 @@ import { JoinClient, type JoinClock } from './join-client.ts';
 import type { NodeSetup } from './node-setup.ts';
 import { requireOpenPorts } from './port-check.ts';
 import { joinHostPort } from '../../../base/core/host-port.ts';
+import { lastingAddress } from '../../layout/machine-address.ts';
 
 /** The cluster chooses what is undefined. */
 export interface JoiningNode {
@@ -48,7 +49,7 @@ export async function setUpJoiningNode(
   const { privateKey, peerId } = pathExists(keyFile) ? await loadNodeKey(keyFile) : generateNodeKey();
   const nodeKeyPem = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
   const retrySecret = sha256Of(`predastore join retry v1\n${nodeKeyPem}`);
-  const host = wanted.host ?? (await client.localAddress());
+  const host = wanted.host ?? lastingAddress(await client.localAddress());
   const machine = { ...withoutUndefined(wanted), host, peerId, retrySecret };
   const { listeners, natsServers, ports, onlyRole } = await client.check(machine);
   if (onlyRole !== wanted.onlyRole) throw invalidConfig(ROLES_NEED_FINALIZE);

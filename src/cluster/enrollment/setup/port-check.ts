@@ -3,7 +3,7 @@
 // The machine probes the ports of the nodes. It then answers probes on its own future ports, and asks each
 // node to probe those (../server/port-tests.ts). What cannot be tested becomes a notice, not a refusal.
 
-import { lookup } from 'node:dns/promises';
+import { isIP } from 'node:net';
 import { PORT_SERVICE_NAMES } from '../../../contracts/peer-ports.ts';
 import { isPredastoreError, PredastoreError } from '../../../base/core/errors.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
@@ -11,6 +11,7 @@ import { answerProbes, portText, probePort, type ProbeResult } from '../../../ba
 import { systemRandom } from '../../../base/platform/random.ts';
 import type { PortPlan } from '../join-protocol.ts';
 import type { JoinClient, Machine } from './join-client.ts';
+import { resolveHost } from '../../../base/platform/host-addresses.ts';
 
 /** More would bury the remedy. */
 const LISTED_PORTS_MAX = 8;
@@ -83,7 +84,10 @@ async function testInbound(
   if (machine.onlyRole === 'gateway') return merged([]);
   if (endpoint === undefined) return untested(name, 'it is down or has no S3 endpoint');
   try {
-    const { results } = await client.probe(endpoint, machine, (await lookup(machine.host)).address);
+    const from = await resolveHost(machine.host);
+    if (![0, isIP(from)].includes(isIP(endpoint.host)))
+      return untested(name, `this machine uses IPv${isIP(from)}, and that node may lack it`);
+    const { results } = await client.probe(endpoint, machine, from);
     if (results.length === 0) return untested(name, `it does not see requests come from ${machine.host}`);
     const findings = results
       .filter((port) => answering.some((own) => portText(own) === portText(port)))

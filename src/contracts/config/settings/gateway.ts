@@ -44,7 +44,10 @@ const ipRange: Check = (value) =>
 
 const SETTINGS = {
   enabled: flag('Storage nodes serve S3 over HTTP. `[[gateway]]` nodes always do.', { default: true }),
-  host: text('Listen address.', { check: listenHost, defaultText: "the node's address" }),
+  host: text('Listen address; `"::"` is every IPv4 and IPv6 address.', {
+    check: listenHost,
+    defaultText: "the node's address",
+  }),
   // The default is where Spinifex expects S3.
   port: integer('Listen port.', { ...PORT, default: 8443 }),
   tls: flag('Serve HTTPS. Use plain HTTP only on trusted networks.', {

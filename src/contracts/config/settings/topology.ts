@@ -128,7 +128,7 @@ function clusterPortFor(port: number, section: Section): number {
 
 export const STORAGE = table('Storage nodes, one entry each.', {
   id: integer('Node ID, 1 to 65535.', ID),
-  host: text('Address that other nodes connect to.', DIAL_HOST),
+  host: text('Name, IPv4 or IPv6 address that other nodes connect to.', DIAL_HOST),
   follow_address: choice(
     'What a single machine does when it no longer has the address `host`: "subnet" takes another address in the same subnet, "any" takes any other address, and "never" waits for `host`. With "any", `[s3] host` defaults to all addresses.',
     ['subnet', 'any', 'never'],

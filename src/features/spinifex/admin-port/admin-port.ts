@@ -14,6 +14,7 @@ import type { Timer } from '../../../base/platform/clock.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import { ReadinessChecks, UNREADY, type HostObserver } from './readiness-checks.ts';
 import { repairReplyOf } from './repair-reply.ts';
+import { resolveHost } from '../../../base/platform/host-addresses.ts';
 
 const REOPEN_INTERVAL_MS = 5_000;
 /** Spinifex's daemon and a few monitors use the port. Above this, the oldest connection is closed. */
@@ -75,14 +76,22 @@ export class AdminPort {
   }
 
   #open(): void {
-    this.#opening = once(this.#server.listen({ ...this.#address, exclusive: true }), 'listening').then(
+    this.#opening = this.#listen().then(
       () => undefined,
       // `#report` has logged the error.
       () => void (this.#reopening = this.#parts.clock.after(REOPEN_INTERVAL_MS, () => this.#open())),
     );
   }
 
-  #report(error: Error): void {
+  async #listen(): Promise<void> {
+    const host = await resolveHost(this.#address.host).catch((error: unknown) => {
+      this.#report(error);
+      throw error;
+    });
+    await once(this.#server.listen({ ...this.#address, host, exclusive: true }), 'listening');
+  }
+
+  #report(error: unknown): void {
     const isRetry = this.#reopening !== undefined && !this.#server.listening;
     if (isRetry) return;
     const remedy =

@@ -6,7 +6,7 @@
 // channel identifies our protocol.
 
 import { readFile } from 'node:fs/promises';
-import { assert } from '../../../base/core/assert.ts';
+import { present, assert } from '../../../base/core/assert.ts';
 import { isPredastoreError, messageOf, PredastoreError, wrapError } from '../../../base/core/errors.ts';
 import {
   MIB,
@@ -25,7 +25,7 @@ import { REFUSAL } from '../framing/frame.ts';
 import { ChannelAcceptor, listenerClosed } from '../framing/channel-acceptor.ts';
 import { ChannelPool } from '../framing/channel-pool.ts';
 import { nativeCore } from '../../../base/native/addon.ts';
-import { OpenEndpoints, requireExpected, type AdapterOptions } from '../adapter.ts';
+import { listenAtHost, OpenEndpoints, requireExpected, type AdapterOptions } from '../adapter.ts';
 import { AddonQuic } from './quic-addon.ts';
 import { CoreQuic } from './quic-core.ts';
 import type { QuicConnection, QuicLibrary, QuicLimits, QuicServer } from './quic-library.ts';
@@ -41,7 +41,7 @@ import type {
 } from '../transport.ts';
 import { PassingCondition } from '../../../base/core/passing-condition.ts';
 import { joinHostPort } from '../../../base/core/host-port.ts';
-import { resolveHost } from '../../../base/platform/host-addresses.ts';
+import { resolveAll } from '../../../base/platform/host-addresses.ts';
 
 /** Above our credit, so that a write never blocks on the stream's window and can always be reset. */
 const STREAM_WINDOW_BYTES = 8 * MIB;
@@ -56,6 +56,8 @@ const REFUSAL_TIMEOUT_MS = 1_000;
 const REFUSAL_DELIVERY_MS = 250;
 /** A QUIC stream needs no handshake, so many may be opened in one turn of the event loop. */
 const OPENING_MAX = 128;
+/** How long an address of a name has before the next one is tried too. */
+const NEXT_ADDRESS_MS = 250;
 
 const LIMITS: QuicLimits = {
   handshakeTimeoutMs: PEER_OPEN_TIMEOUT_MS,
@@ -82,6 +84,7 @@ class QuicTransport implements Transport {
   readonly #library: QuicLibrary;
   readonly #options: AdapterOptions;
   readonly #open = new OpenEndpoints();
+  #isClosed = false;
 
   constructor(library: QuicLibrary, options: AdapterOptions) {
     this.self = options.nodeKey.peerId;
@@ -89,11 +92,14 @@ class QuicTransport implements Transport {
     this.#options = options;
   }
 
-  async listen(address: PeerAddress, onStream: StreamHandler): Promise<TransportListener> {
-    const ip = await resolveHost(address.host);
+  listen(address: PeerAddress, onStream: StreamHandler): Promise<TransportListener> {
+    return listenAtHost(address, this.#options, (resolved) => this.#listenAt(resolved, onStream));
+  }
+
+  async #listenAt(address: PeerAddress, onStream: StreamHandler): Promise<TransportListener> {
     let server: QuicServer;
     try {
-      server = await this.#library.listen(ip, address.port);
+      server = await this.#library.listen(address.host, address.port);
     } catch (error) {
       const where = joinHostPort(address);
       throw new PassingCondition(`cannot listen on UDP ${where}: ${messageOf(error)}`, error);
@@ -122,12 +128,28 @@ class QuicTransport implements Transport {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
     await this.#open.close();
     await this.#library.close();
   }
 
-  async #dial(address: PeerAddress): Promise<QuicConnection> {
-    return await this.#library.dial(await resolveHost(address.host), address.port);
+  /** Tries the addresses of a name one shortly after the other, and keeps the first connection (RFC 8305). */
+  async #dial({ host, port }: PeerAddress): Promise<QuicConnection> {
+    const addresses = await resolveAll(host);
+    if (addresses.length === 1) return await this.#library.dial(addresses[0], port);
+    let winner: QuicConnection | undefined;
+    const attempt = async (ip: string, index: number): Promise<QuicConnection> => {
+      if (index > 0) await this.#options.clock.sleep(index * NEXT_ADDRESS_MS);
+      if (this.#isClosed) throw new PredastoreError('peer-unreachable', 'the transport was closed');
+      if (winner !== undefined) return winner;
+      const raw = await this.#library.dial(ip, port);
+      winner ??= raw;
+      if (winner !== raw) raw.abort();
+      return winner;
+    };
+    const attempts = addresses.map(attempt);
+    // If all fail, the first one says why.
+    return await Promise.any(attempts).catch(() => present(attempts[0], 'an address'));
   }
 
   async #prove(raw: QuicConnection, address: PeerAddress, expected: PeerId): Promise<TransportConnection> {

@@ -25,7 +25,7 @@ import { isLoopback } from '../../../base/core/ip-range.ts';
 import { REFUSAL } from '../framing/frame.ts';
 import { ChannelAcceptor, listenerClosed } from '../framing/channel-acceptor.ts';
 import { ChannelPool } from '../framing/channel-pool.ts';
-import { OpenEndpoints, requireExpected, type AdapterOptions } from '../adapter.ts';
+import { listenAtHost, OpenEndpoints, requireExpected, type AdapterOptions } from '../adapter.ts';
 import type {
   PeerAddress,
   PeerId,
@@ -65,7 +65,11 @@ export class TlsTransport implements Transport {
     this.#options = options;
   }
 
-  async listen(address: PeerAddress, onStream: StreamHandler): Promise<TransportListener> {
+  listen(address: PeerAddress, onStream: StreamHandler): Promise<TransportListener> {
+    return listenAtHost(address, this.#options, (resolved) => this.#listenAt(resolved, onStream));
+  }
+
+  async #listenAt(address: PeerAddress, onStream: StreamHandler): Promise<TransportListener> {
     const server = createServer(await this.#tlsOptions());
     limitHandshakes(server, this.#options.clock);
     server.maxConnections = INCOMING_SOCKETS_MAX;

@@ -7,7 +7,7 @@ import { findAddressProblem } from '../../../cluster/free-addresses.ts';
 import { readLayoutCopy } from '../../../cluster/layout/layout-copy.ts';
 import { readMovedPeers, unannounced, writeMovedPeers } from '../../../cluster/layout/moved-peers.ts';
 import type { Machine } from '../../../contracts/cluster-record.ts';
-import { dialHost } from '../../../contracts/config/address.ts';
+import { canonicalHost, nodeHost } from '../../../contracts/config/address.ts';
 import { ConfigDocument } from '../../../contracts/config/config-document.ts';
 import { nodeOf, type Config } from '../../../contracts/config/config.ts';
 import { loadConfig } from '../../../contracts/config/load-config.ts';
@@ -61,10 +61,10 @@ function addressesIn(text: string): ReadonlyMap<NodeId, string> {
   for (const pair of text.split(',')) {
     const [, number = '', host] = /^(.*?)=(.*)$/.exec(pair.trim()) ?? [];
     if (host === undefined) throw misuse(`"${pair}" is not ID=ADDRESS. Usage: ${USAGE}`);
-    const [id, failure] = [nodeIdIn('The ID in ID=ADDRESS', number), dialHost(host)];
+    const [id, failure] = [nodeIdIn('The ID in ID=ADDRESS', number), nodeHost(host)];
     if (failure !== undefined) throw misuse(failure.join('. '));
     if (addresses.has(id)) throw misuse(`node ${id} is named twice. Give it one address.`);
-    addresses.set(id, host);
+    addresses.set(id, canonicalHost(host));
   }
   return addresses;
 }

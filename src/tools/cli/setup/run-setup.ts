@@ -2,7 +2,7 @@
 // interrupted run has done so, start it, and describe it.
 
 import { join, resolve } from 'node:path';
-import { dialHost } from '../../../contracts/config/address.ts';
+import { canonicalHost, nodeHost } from '../../../contracts/config/address.ts';
 import type { Config } from '../../../contracts/config/config.ts';
 import { dataDirectoryOf, runningNode } from '../../../storage/data-directory/data-directory.ts';
 import {
@@ -172,7 +172,8 @@ export function warn(line: string): void {
 }
 
 export function checkedAddress(text: string | undefined): string | undefined {
-  const failure = text === undefined ? undefined : dialHost(text);
-  if (failure === undefined) return text;
+  if (text === undefined) return undefined;
+  const failure = nodeHost(text);
+  if (failure === undefined) return canonicalHost(text);
   throw misuse(`--address: ${failure.join('. ')}`);
 }
