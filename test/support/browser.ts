@@ -41,7 +41,7 @@ function isProgram(path: string): boolean {
 export function openBrowser(executablePath: string): Promise<Browser> {
   return chromium.launch({
     executablePath,
-    proxy: { server: 'http://127.0.0.1:9', bypass: '<-loopback>,127.0.0.0/8' },
+    proxy: { server: 'http://127.0.0.1:9', bypass: '<-loopback>,127.0.0.0/8,[::1]' },
     args: ['--disable-quic', '--disable-gpu'],
   });
 }

@@ -11,6 +11,7 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { SignJWT, type JWK, type JWTHeaderParameters } from 'jose';
 import type Provider from 'oidc-provider';
+import { joinHostPort } from '../../src/base/core/host-port.ts';
 import { fetchText, type HttpOptions, type TextResponse } from '../../src/net/outbound/http.ts';
 
 const library = await withoutWarnings(() => import('oidc-provider'));
@@ -69,7 +70,7 @@ export class TestOidcProvider {
   }
 
   get issuer(): string {
-    return `https://${this.#options.host}:${this.#port}${this.#options.path}`;
+    return `https://${joinHostPort({ host: this.#options.host, port: this.#port })}${this.#options.path}`;
   }
 
   /** The published keys, as the text of a JSON Web Key Set. */

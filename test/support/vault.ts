@@ -6,6 +6,7 @@ import { request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
+import { hostOfUrl } from '../../src/contracts/config/address.ts';
 import { freezeProcess } from './freeze-process.ts';
 import { isInstalled } from './outside-client.ts';
 import { reserveNetwork } from './reservations.ts';
@@ -26,11 +27,11 @@ export class TestVault {
   constructor(address, directory) {
     this.address = address;
     this.directory = directory;
-    const { host, hostname } = new URL(address);
+    const { host } = new URL(address);
     const flags = {
       'dev-root-token-id': ROOT_TOKEN,
       'dev-listen-address': host,
-      'dev-tls-san': hostname,
+      'dev-tls-san': hostOfUrl(address),
       'dev-tls-cert-dir': directory,
     };
     const named = Object.entries(flags).map(([name, value]) => `-${name}=${value}`);
@@ -39,9 +40,8 @@ export class TestVault {
     this.#server.stdout.on('data', (text) => (this.#printed += text));
   }
 
-  static async start() {
+  static async start(address = `https://${reserveNetwork()}.1:8200`) {
     const directory = await mkdtemp(join(tmpdir(), 'predastore-vault-'));
-    const address = `https://${reserveNetwork()}.1:8200`;
     const vault = new TestVault(address, directory);
     await until(() => vault.#printed.includes('Root Token'));
     vault.#ca = await readFile(vault.caFile);

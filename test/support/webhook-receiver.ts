@@ -6,6 +6,7 @@ import { createServer, type IncomingHttpHeaders, type Server, type ServerRespons
 import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
+import { joinHostPort } from '../../src/base/core/host-port.ts';
 
 export interface Received {
   readonly path: string;
@@ -32,9 +33,11 @@ export class WebhookReceiver {
   answer: Answer = () => 200;
   readonly #server: Server;
   readonly #scheme: string;
+  readonly #host: string;
   #port = 0;
 
-  constructor(tls?: { readonly key: Buffer; readonly cert: Buffer }) {
+  constructor(tls?: { readonly key: Buffer; readonly cert: Buffer }, host = '127.0.0.1') {
+    this.#host = host;
     this.#scheme = tls === undefined ? 'http' : 'https';
     this.#server = tls === undefined ? createServer() : createSecureServer(tls);
     this.#server.on('request', (request, response) => {
@@ -46,12 +49,12 @@ export class WebhookReceiver {
   }
 
   get url(): string {
-    return `${this.#scheme}://127.0.0.1:${this.#port}/secret-path`;
+    return `${this.#scheme}://${joinHostPort({ host: this.#host, port: this.#port })}/secret-path`;
   }
 
   /** After `stop` it listens on the same port again. */
   async start(): Promise<this> {
-    await once(this.#server.listen(this.#port, '127.0.0.1'), 'listening');
+    await once(this.#server.listen(this.#port, this.#host), 'listening');
     this.#port = (this.#server.address() as AddressInfo).port;
     return this;
   }
