@@ -54,6 +54,7 @@ test.each([
 
     await rm(join(machines.directory, 'refuse'));
     await until(async () => (await readFile(confFile, 'utf8')).includes('nats-route'), 180_000);
+    expect((await first.predastore('status', '--wait', '--timeout', '3m')).code).toBe(0);
   } finally {
     await machines.close();
   }
