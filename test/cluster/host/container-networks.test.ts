@@ -109,13 +109,9 @@ async function serve(families, variables = {}) {
   test.each([[['IPv6']], [BOTH]])('three pods with %j form a cluster', async (families) => {
     const pods = [1, 2, 3];
     const nameOf = (pod) => `pod${pod}.${SERVICE}`;
-    const publish = (published) =>
-      network.setNames(
-        pods.flatMap((pod) =>
-          published.map((family) => `${addressOf(family, pod)} ${nameOf(pod)} ${SERVICE}`),
-        ),
-      );
-    publish(['IPv6']);
+    network.setNames(
+      pods.flatMap((pod) => families.map((family) => `${addressOf(family, pod)} ${nameOf(pod)} ${SERVICE}`)),
+    );
     await network.run('umask 077; head -c 32 /dev/urandom >key');
     for (const pod of pods) {
       await network.connect(pod, families);
@@ -125,8 +121,6 @@ async function serve(families, variables = {}) {
         ...{ PREDASTORE_PEER_SERVICE: SERVICE, PREDASTORE_ERASURE_CODE: '2+1' },
       });
     }
-    if (families.includes('IPv4')) await untilLogged(1, 'does not have the IPv4 address of this container');
-    publish(families);
     for (const pod of pods) await untilReady(pod);
     for (const pod of pods) expect(await servedFamilies(pod)).toEqual(families);
     await until(

@@ -25,7 +25,7 @@ spec:
   clusterIP: None
   # No pod becomes ready before it has reached the others.
   publishNotReadyAddresses: true
-  # Pods with both families use IPv4 between them, even if IPv6 is the first family of the cluster.
+  # A pod with both families may listen on either, so its name needs both addresses.
   ipFamilyPolicy: PreferDualStack
   selector: {{- include "predastore.selector" . | nindent 4 }}
   ports:
