@@ -28,7 +28,7 @@ export async function resolveHost(host: string): Promise<string> {
 }
 
 /**
- * Where a listener for S3 or shards binds: at `resolveHost`, and before that at the first address of the
+ * Where all listeners but those of NATS bind: at `resolveHost`, and before that at the first address of the
  * system if that is another one. Releases up to 0.8.0 listen only there, and connect to shards only there.
  */
 export async function listeningAddresses(host: string): Promise<readonly [string, ...string[]]> {

@@ -14,7 +14,7 @@ import type { Timer } from '../../../base/platform/clock.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import { ReadinessChecks, UNREADY, type HostObserver } from './readiness-checks.ts';
 import { repairReplyOf } from './repair-reply.ts';
-import { resolveHost } from '../../../base/platform/host-addresses.ts';
+import { listeningAddresses } from '../../../base/platform/host-addresses.ts';
 
 const REOPEN_INTERVAL_MS = 5_000;
 /** Spinifex's daemon and a few monitors use the port. Above this, the oldest connection is closed. */
@@ -34,6 +34,8 @@ export class AdminPort {
   readonly #address: Address;
   readonly #parts: Parts;
   readonly #server: Server;
+  /** Listens at the second of the `listeningAddresses`, if there is one. */
+  readonly #second: Server;
   /** In the order of their arrival. */
   readonly #connections = new Set<IncomingMessage['socket']>();
   #observed: { readonly observer: HostObserver; readonly checks: ReadinessChecks } | undefined;
@@ -43,11 +45,11 @@ export class AdminPort {
   private constructor(address: Address, parts: Parts) {
     this.#address = address;
     this.#parts = parts;
-    this.#server = createServer({ maxHeaderSize: HEADER_BYTES_MAX }, (request, response) =>
-      supervise(this.#answer(request, response), parts.logger, 'answering on the admin port'),
-    );
-    this.#server.on('connection', (socket) => this.#admit(socket));
-    this.#server.on('error', (error) => this.#report(error));
+    this.#server = this.#createServer().on('error', (error) => this.#report(error));
+    this.#second = this.#createServer().on('error', (error) => {
+      const details = { ...address, reason: messageOf(error) };
+      parts.logger.warn('the admin port is served at only one address of the name', details);
+    });
     this.#server.on('listening', () => parts.logger.info('serving the admin port', { ...address }));
   }
 
@@ -69,10 +71,16 @@ export class AdminPort {
   async stop(): Promise<void> {
     await this.#opening;
     this.#reopening?.cancel();
-    if (!this.#server.listening) return;
-    const closed = once(this.#server.close(), 'close');
+    const open = [this.#server, this.#second].filter(({ listening }) => listening);
+    const closed = Promise.all(open.map((server) => once(server.close(), 'close')));
     for (const socket of this.#connections) socket.destroy();
     await closed;
+  }
+
+  #createServer(): Server {
+    return createServer({ maxHeaderSize: HEADER_BYTES_MAX }, (request, response) =>
+      supervise(this.#answer(request, response), this.#parts.logger, 'answering on the admin port'),
+    ).on('connection', (socket) => this.#admit(socket));
   }
 
   #open(): void {
@@ -84,11 +92,15 @@ export class AdminPort {
   }
 
   async #listen(): Promise<void> {
-    const host = await resolveHost(this.#address.host).catch((error: unknown) => {
+    const [host, second] = await listeningAddresses(this.#address.host).catch((error: unknown) => {
       this.#report(error);
       throw error;
     });
     await once(this.#server.listen({ ...this.#address, host, exclusive: true }), 'listening');
+    if (second === undefined) return;
+    this.#second.listen({ ...this.#address, host: second, exclusive: true });
+    // Its error handler logs a failure.
+    await Promise.allSettled([once(this.#second, 'listening')]);
   }
 
   #report(error: unknown): void {

@@ -8,7 +8,7 @@ import { natsNodes, nodeOf, type Config, type NodeConfig } from '../../../contra
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { messageOf } from '../../../base/core/errors.ts';
-import { nativeCore } from '../../../base/native/addon.ts';
+import { nativeCore, type NativeCore } from '../../../base/native/addon.ts';
 import { natsServerName } from '../../../cluster/nats-server/nats-conf.ts';
 import { watchCertificateFiles, type ServedCertificate } from '../../../net/pki/served-certificate.ts';
 import { nativeCoreProblem } from '../../../base/platform/native-status.ts';
@@ -16,7 +16,7 @@ import { DONE, Task } from '../../../base/platform/task.ts';
 import { LeaderCheck, type LeaderObserver } from './leader-check.ts';
 import { StatusServer } from './status-server.ts';
 import { joinHostPort } from '../../../base/core/host-port.ts';
-import { resolveHost } from '../../../base/platform/host-addresses.ts';
+import { listeningAddresses } from '../../../base/platform/host-addresses.ts';
 
 const REOPEN_INTERVAL_MS = 5_000;
 
@@ -49,7 +49,7 @@ export class NodeStatusPort {
   readonly #role: MetaRole;
   readonly #runtime: Runtime;
   #ownCertificate: ServedCertificate | undefined;
-  #server: StatusServer | undefined;
+  readonly #servers: StatusServer[] = [];
   #check: LeaderCheck | undefined;
   #reopening: Task | undefined;
 
@@ -85,7 +85,7 @@ export class NodeStatusPort {
   async stop(): Promise<void> {
     await this.#reopening?.stop();
     await this.#ownCertificate?.stop();
-    await this.#server?.close();
+    await Promise.all(this.#servers.map((server) => server.close()));
   }
 
   async #open(): Promise<'done' | 'retry'> {
@@ -100,14 +100,9 @@ export class NodeStatusPort {
         this.#report('the host has no certificate. Set tls_cert and tls_key');
         return 'done';
       }
-      const place = { ip: await resolveHost(host), port, certificate: certificate.current };
-      const server = new StatusServer(nativeCore, {
-        ...this.#runtime,
-        ...place,
-        answer: () => this.#reply(),
-      });
-      this.#server = server;
-      this.#follow(server, certificate);
+      const [ip, second] = await listeningAddresses(host);
+      this.#listen(nativeCore, ip, certificate);
+      if (second !== undefined) this.#listenIfFree(nativeCore, second, certificate);
       return 'done';
     } catch (error) {
       const remedy = `Check bind_addr and tls_cert, and stop any other program on that port (\`ss -lunp 'sport = :${port}'\` names it). The node keeps trying`;
@@ -124,7 +119,19 @@ export class NodeStatusPort {
     return this.#ownCertificate;
   }
 
-  #follow(server: StatusServer, certificate: ServedCertificate): void {
+  #listenIfFree(core: NativeCore, ip: string, certificate: ServedCertificate): void {
+    try {
+      this.#listen(core, ip, certificate);
+    } catch (error) {
+      const details = { host: this.#role.bindHost, reason: messageOf(error) };
+      this.#runtime.logger.warn('NodeStatus is served at only one address of the name', details);
+    }
+  }
+
+  #listen(core: NativeCore, ip: string, certificate: ServedCertificate): void {
+    const place = { ip, port: this.#role.port, certificate: certificate.current };
+    const server = new StatusServer(core, { ...this.#runtime, ...place, answer: () => this.#reply() });
+    this.#servers.push(server);
     certificate.follow((next) => {
       try {
         server.secure(next);

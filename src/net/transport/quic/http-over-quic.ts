@@ -10,12 +10,13 @@ import { QuicRole, type NativeCore } from '../../../base/native/addon.ts';
 import { within, type Clock, type Timer } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { supervise } from '../../../base/platform/task.ts';
+import { firstConnection } from './first-connection.ts';
 import { CoreEndpoint, numbersOf, type CoreConnection } from './quic-core.ts';
 import type { QuicLimits } from './quic-library.ts';
 import { openPipeWithin } from '../framing/raw-pipe.ts';
 import { QuicSocket } from './quic-socket.ts';
 import { joinHostPort } from '../../../base/core/host-port.ts';
-import { resolveHost } from '../../../base/platform/host-addresses.ts';
+import { resolveAll, resolveHost } from '../../../base/platform/host-addresses.ts';
 
 const ALPN = 'predastore-http/1.1';
 const LIMITS: QuicLimits = {
@@ -146,29 +147,30 @@ export interface HttpQuicClientOptions {
 
 /** A client for one server. It keeps one connection, and opens a stream on it for each socket. */
 export class HttpQuicClient {
-  readonly #endpoint: CoreEndpoint;
+  readonly #core: NativeCore;
+  readonly #addresses: readonly [string, ...string[]];
   readonly #options: HttpQuicClientOptions;
-  readonly #ip: string;
+  /** By the wildcard address of their family. */
+  readonly #endpoints = new Map<string, CoreEndpoint>();
+  /** The address of `#connection`. */
+  #ip = '';
   #connection: CoreConnection | undefined;
   #sockets = 0;
   #unused: Timer | undefined;
+  #isClosed = false;
 
-  private constructor(endpoint: CoreEndpoint, ip: string, options: HttpQuicClientOptions) {
-    this.#endpoint = endpoint;
-    this.#ip = ip;
+  private constructor(
+    core: NativeCore,
+    addresses: readonly [string, ...string[]],
+    options: HttpQuicClientOptions,
+  ) {
+    this.#core = core;
+    this.#addresses = addresses;
     this.#options = options;
   }
 
   static async open(core: NativeCore, options: HttpQuicClientOptions): Promise<HttpQuicClient> {
-    const ip = await resolveHost(options.host);
-    const trust = { certificate: Buffer.from(options.authorities), key: Buffer.alloc(0) };
-    const numbers = numbersOf({
-      ...LIMITS,
-      firstWindowBytes: LIMITS.connectionWindowBytes,
-      keepAliveMs: KEEP_ALIVE_MS,
-    });
-    const at = { ip: isIP(ip) === 6 ? '::' : '0.0.0.0', role: QuicRole.VISITOR, alpn: ALPN };
-    return new HttpQuicClient(new CoreEndpoint(core, trust, numbers, at), ip, options);
+    return new HttpQuicClient(core, await resolveAll(options.host), options);
   }
 
   /**
@@ -177,12 +179,15 @@ export class HttpQuicClient {
    */
   async connect(limitMs: number): Promise<{ readonly lost: Promise<void> }> {
     const { host, port, clock } = this.#options;
-    const dialling = this.#endpoint.dial(this.#ip, port, host);
+    const dialling = firstConnection(this.#addresses, clock, async (ip) => {
+      const connection = await this.#endpointFor(ip).dial(ip, port, host);
+      return { ip, connection, abort: () => connection.abort() };
+    });
     const late = (): Error =>
       new PredastoreError('peer-unreachable', `no answer from ${joinHostPort({ host, port })}/udp`);
     let connection: CoreConnection;
     try {
-      connection = await within(clock, limitMs, dialling, late);
+      ({ connection, ip: this.#ip } = await within(clock, limitMs, dialling, late));
     } catch (error) {
       dialling.then(
         (unused) => unused.abort(),
@@ -222,9 +227,25 @@ export class HttpQuicClient {
   }
 
   /** Idempotent. */
-  close(): Promise<void> {
+  async close(): Promise<void> {
+    this.#isClosed = true;
     this.#unused?.cancel();
-    return this.#endpoint.abort();
+    await Promise.all([...this.#endpoints.values()].map((endpoint) => endpoint.abort()));
+  }
+
+  #endpointFor(server: string): CoreEndpoint {
+    if (this.#isClosed) throw new PredastoreError('peer-unreachable', 'the QUIC client was closed');
+    const ip = isIP(server) === 6 ? '::' : '0.0.0.0';
+    const trust = { certificate: Buffer.from(this.#options.authorities), key: Buffer.alloc(0) };
+    const numbers = numbersOf({
+      ...LIMITS,
+      firstWindowBytes: LIMITS.connectionWindowBytes,
+      keepAliveMs: KEEP_ALIVE_MS,
+    });
+    const at = { ip, role: QuicRole.VISITOR, alpn: ALPN };
+    const endpoint = this.#endpoints.get(ip) ?? new CoreEndpoint(this.#core, trust, numbers, at);
+    this.#endpoints.set(ip, endpoint);
+    return endpoint;
   }
 
   #closeWhenIdle(): void {

@@ -6,7 +6,7 @@
 // channel identifies our protocol.
 
 import { readFile } from 'node:fs/promises';
-import { present, assert } from '../../../base/core/assert.ts';
+import { assert } from '../../../base/core/assert.ts';
 import { isPredastoreError, messageOf, PredastoreError, wrapError } from '../../../base/core/errors.ts';
 import {
   MIB,
@@ -26,6 +26,7 @@ import { ChannelAcceptor, listenerClosed } from '../framing/channel-acceptor.ts'
 import { ChannelPool } from '../framing/channel-pool.ts';
 import { nativeCore } from '../../../base/native/addon.ts';
 import { listenAtHost, OpenEndpoints, requireExpected, type AdapterOptions } from '../adapter.ts';
+import { firstConnection } from './first-connection.ts';
 import { AddonQuic } from './quic-addon.ts';
 import { CoreQuic } from './quic-core.ts';
 import type { QuicConnection, QuicLibrary, QuicLimits, QuicServer } from './quic-library.ts';
@@ -56,8 +57,6 @@ const REFUSAL_TIMEOUT_MS = 1_000;
 const REFUSAL_DELIVERY_MS = 250;
 /** A QUIC stream needs no handshake, so many may be opened in one turn of the event loop. */
 const OPENING_MAX = 128;
-/** How long an address of a name has before the next one is tried too. */
-const NEXT_ADDRESS_MS = 250;
 
 const LIMITS: QuicLimits = {
   handshakeTimeoutMs: PEER_OPEN_TIMEOUT_MS,
@@ -133,23 +132,11 @@ class QuicTransport implements Transport {
     await this.#library.close();
   }
 
-  /** Tries the addresses of a name one shortly after the other, and keeps the first connection (RFC 8305). */
   async #dial({ host, port }: PeerAddress): Promise<QuicConnection> {
-    const addresses = await resolveAll(host);
-    if (addresses.length === 1) return await this.#library.dial(addresses[0], port);
-    let winner: QuicConnection | undefined;
-    const attempt = async (ip: string, index: number): Promise<QuicConnection> => {
-      if (index > 0) await this.#options.clock.sleep(index * NEXT_ADDRESS_MS);
+    return await firstConnection(await resolveAll(host), this.#options.clock, async (ip) => {
       if (this.#isClosed) throw new PredastoreError('peer-unreachable', 'the transport was closed');
-      if (winner !== undefined) return winner;
-      const raw = await this.#library.dial(ip, port);
-      winner ??= raw;
-      if (winner !== raw) raw.abort();
-      return winner;
-    };
-    const attempts = addresses.map(attempt);
-    // If all fail, the first one says why.
-    return await Promise.any(attempts).catch(() => present(attempts[0], 'an address'));
+      return await this.#library.dial(ip, port);
+    });
   }
 
   async #prove(raw: QuicConnection, address: PeerAddress, expected: PeerId): Promise<TransportConnection> {
