@@ -20,6 +20,7 @@ import {
   type ServerPorts,
 } from './member-peers.ts';
 import type { KeeperParts, ServerKeeper } from './server-keeper.ts';
+import { RefusedConfiguration } from '../nats-server/server-program.ts';
 import { VERSION_6 } from '../../contracts/cluster-version.ts';
 
 export const PAUSE_DRAIN_MS = 5_000;
@@ -183,11 +184,18 @@ export class Participant implements PeerHandler {
 
   async #checkNewMember(ports: ServerPorts): Promise<Omit<PeerReply, 'phase'>> {
     const { host = '' } = ports;
-    const refusal = await this.#parts.keeper.requireRouteAccepted({ ...ports, host }).then(
-      () => undefined,
-      (error: unknown) => ({ problem: `could not add a route to it: ${messageOf(error)}` }),
-    );
-    return refusal ?? dial(ports);
+    const { keeper, layout, runtime } = this.#parts;
+    try {
+      await keeper.requireRouteAccepted({ ...ports, host });
+    } catch (error) {
+      const reason = messageOf(error);
+      // A member with a full disk or without the program must not block its own replacement. Its server
+      // keeps its routes until a later check passes. A single server has to restart, so it must be sure.
+      if (error instanceof RefusedConfiguration || natsNodes(layout.config).length === 1)
+        return { problem: `could not add a route to it: ${reason}` };
+      runtime.logger.warn('the route to a new metadata member could not be checked', { reason });
+    }
+    return dial(ports);
   }
 
   async #beginPause(nodes: readonly number[]): Promise<Omit<PeerReply, 'phase'>> {

@@ -8,8 +8,8 @@
 //      election. Two servers that had elected a leader by themselves could not afford to lose one.
 //   4. While a recovery waits for every member, servers with empty stores elect no leader by themselves.
 //      A member that has kept its store might never join their Raft group.
-//   5. A node becomes a member only if its own nats-server and those of the members accept the configuration
-//      that results. So a new member cannot stop the servers that run.
+//   5. A node becomes a member only if its own nats-server accepts the configuration that results, and that
+//      of no member refuses it. So a new member cannot stop the servers that run.
 
 import { existsSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
