@@ -20,6 +20,8 @@ export const NODE_FILES = {
   /** Only if it differs from the encryption key. */
   clusterKey: 'cluster.key',
   ca: 'ca.pem',
+  /** Only in a container. It is an empty file, because earlier releases would refuse a new setting. */
+  strictSetup: 'strict-setup',
   /** These two exist only while `init` or `join` has not finished. */
   setup: 'setup.json',
   nodeKey: 'node.key',

@@ -47,6 +47,8 @@ test.each([
     const { id, directory, basePath, configFile } = await bench.join(machine, await bench.token());
     const data = dataDirectoryOf(basePath, nodeId(id));
     await writeLayoutCopy(data, { ...readLayoutCopy(data, loadConfig(configFile)), removed: [id] });
+    // A container has this file too, which would keep its next start from using the directory.
+    writeFileSync(join(directory, 'strict-setup'), '');
     const command = [PREDASTORE, 'reset', '--yes', '--config-dir', directory];
     const reset = (...options) => spawnSync(process.execPath, [...options, ...command], { encoding: 'utf8' });
     expect(reset(...killedAfter(name))).toMatchObject({ signal: 'SIGKILL', stderr: '' });

@@ -6,13 +6,12 @@
 //   2. A store that an earlier release has set up starts as it did, and adopts nothing more.
 
 import { existsSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { PUBLIC_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
+import { NODE_FILES } from '../../../cluster/enrollment/installed-node.ts';
 import { misuse } from '../command.ts';
 import { isNewVolume, type Volume } from './volume-location.ts';
 
-/** An empty file beside `cluster.toml`, in which earlier releases would refuse a new key. */
-const STRICT_MARK = 'strict-setup';
 const PAGE = 'docs/reference/minio-setup.md';
 
 export interface Leftover {
@@ -24,12 +23,12 @@ export interface Leftover {
 }
 
 export function isStrictVolume(volume: Pick<Volume, 'configDirectory'>): boolean {
-  return isNewVolume(volume) || existsSync(join(volume.configDirectory, STRICT_MARK));
+  return isNewVolume(volume) || existsSync(join(volume.configDirectory, NODE_FILES.strictSetup));
 }
 
 /** Call it before the setup finishes, so that an interrupted first start repeats it. */
 export function markStrict({ configDirectory }: Volume): Promise<void> {
-  return writeFile(join(configDirectory, STRICT_MARK), '', { flush: true });
+  return replaceFile(join(configDirectory, NODE_FILES.strictSetup), '', PUBLIC_MODE);
 }
 
 /** Returns a notice for each leftover. Throws `invalid-config` with all that a strict store cannot ignore. */

@@ -6,7 +6,7 @@ import { bucketNameProblem } from '../../../base/core/bucket-name.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
 import { BUCKETS_PER_ACCOUNT_MAX } from '../../../base/core/limits.ts';
 import { readSecretFile } from '../../../base/platform/text-file.ts';
-import { dialHost, endpointUrl } from '../../../contracts/config/address.ts';
+import { canonicalHost, nodeHost, dialHost, endpointUrl } from '../../../contracts/config/address.ts';
 import type { Check } from '../../../contracts/config/schema.ts';
 import { ACCESS_KEY_ID } from '../../../contracts/config/settings/access.ts';
 import { REGION_NAME } from '../../../contracts/config/settings/config-file.ts';
@@ -65,12 +65,14 @@ export function readVariables(
   const variable = (name: string): Given | undefined => variableOf(environment, name);
   const id = firstOf(ID_NAMES, (name) => variableOrFile(environment, name));
   const secret = firstOf(SECRET_NAMES, (name) => variableOrFile(environment, name));
-  const region = checked(firstOf(REGION_NAMES, variable), REGION_NAME);
+  const region = firstOf(REGION_NAMES, variable);
   const port = firstOf(sources, (source) => source('port'));
   const { domains, origins, url } = endpointVariables(environment, minioStore);
   const browser = variableOf(isStrict ? environment : {}, 'MINIO_BROWSER');
   const used = [id, secret, region, domains, origins, url, browser].map((given) => given?.from);
+  // It comes before the checks, which quote values: one that begins with `env://` holds a password.
   const unused = settleLeftovers(leftoverVariables(environment, used), isStrict);
+  const address = checked(variable('PREDASTORE_ADDRESS'), nodeHost);
   const allowsDefault = switchOf(variable('PREDASTORE_ALLOW_MINIOADMIN')) === true;
   const key =
     keyOf(id, secret, allowsDefault) ??
@@ -79,8 +81,8 @@ export function readVariables(
     key,
     buckets: bucketsOf(variable('PREDASTORE_BUCKETS')),
     tls: switchOf(variable('PREDASTORE_TLS')),
-    region,
-    address: checked(variable('PREDASTORE_ADDRESS'), dialHost)?.text,
+    region: checked(region, REGION_NAME),
+    address: address && canonicalHost(address.text),
     port: port && portIn(port.from, port.text),
     domains: listOf(domains, DOMAIN),
     corsOrigins: listOf(origins, CORS_ORIGIN),
@@ -88,7 +90,7 @@ export function readVariables(
     hasConsole: consoleOf(browser),
     minioStore,
     encryptionKeyFile: firstOf(sources, (source) => source('encryption-key-file'))?.text,
-    peers: listOf(variable('PREDASTORE_PEERS'), dialHost),
+    peers: listOf(variable('PREDASTORE_PEERS'), nodeHost)?.map(canonicalHost),
     peerService: checked(variable('PREDASTORE_PEER_SERVICE'), dialHost)?.text,
     erasureCode: erasureCodeOf(variable('PREDASTORE_ERASURE_CODE')),
     disks: disksOf(variable('PREDASTORE_DISKS')),

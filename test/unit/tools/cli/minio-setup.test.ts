@@ -226,3 +226,17 @@ test.each([
   expect(found).toMatchObject({ treatment, said: expect.stringContaining('line 2 of') });
   expect(found.said).not.toContain(SECRET);
 });
+
+test.each(
+  words('ROOT_USER SITE_REGION REGION_NAME REGION DOMAIN SERVER_URL API_CORS_ALLOW_ORIGIN BROWSER ADDRESS'),
+)('the refusal of a remote value of MINIO_%s does not show its password', async (name) => {
+  const found = await start({ variables: { [`MINIO_${name}`]: `env://user:${SECRET}@operator/name` } });
+  expect(found).toMatchObject({ treatment: 'refused', said: expect.stringContaining(`MINIO_${name}`) });
+  expect(found.said).not.toContain(SECRET);
+});
+
+test("a container's addresses follow the rules of `init`", async () => {
+  const variables = { PREDASTORE_ADDRESS: 'FD00:0::5', PREDASTORE_PEERS: 'fd00:0:0::5,other' };
+  expect(await start({ variables })).toMatchObject({ address: 'fd00::5', peers: ['fd00::5', 'other'] });
+  expect((await start({ variables: { PREDASTORE_ADDRESS: 'fe80::1' } })).said).toContain('only on one link');
+});
