@@ -2,6 +2,7 @@
 
 import { hostname, networkInterfaces } from 'node:os';
 import { isLoopback } from '../../base/core/ip-range.ts';
+import { canonicalHost } from '../../contracts/config/address.ts';
 import { nodeOf, processNodes, type Config, type NodeConfig } from '../../contracts/config/config.ts';
 import { loadConfig } from '../../contracts/config/load-config.ts';
 import { withoutUndefined } from '../../contracts/config/schema.ts';
@@ -134,7 +135,7 @@ function numberOfNode(source: Source): Given | undefined {
   throw misuse(`${node.from} ${node.text} and ${host.from} ${host.text} name two nodes. Keep one of them.`);
 }
 
-function addressOfS3(source: Source): Given | undefined {
+export function addressOfS3(source: Source): Given | undefined {
   const host = source('host');
   return source('gate-bind-addr') ?? (host === undefined || NUMBER.test(host.text) ? undefined : host);
 }
@@ -191,7 +192,7 @@ function chooseNode(config: Config, id: number | undefined, machineNames: readon
   const nodes = processNodes(config);
   const [only, another] = nodes;
   if (only !== undefined && another === undefined) return only;
-  const [own, ambiguous] = nodes.filter(({ host }) => machineNames.includes(host));
+  const [own, ambiguous] = nodes.filter(({ host }) => machineNames.includes(canonicalHost(host)));
   if (own !== undefined && ambiguous === undefined) return own;
   const ids = nodes.map((node) => node.id).join(', ');
   if (own === undefined && !nodes.some(({ host }) => isLoopback(host))) {

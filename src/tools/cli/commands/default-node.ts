@@ -8,10 +8,12 @@ import { accessSync, constants, existsSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { readLayoutCopy } from '../../../cluster/layout/layout-copy.ts';
 import { localConfig } from '../../../cluster/layout/local-config.ts';
-import { nodeOf, processNodes } from '../../../contracts/config/config.ts';
+import { listenHost } from '../../../contracts/config/address.ts';
+import { nodeOf, processNodes, type Config } from '../../../contracts/config/config.ts';
 import { loadConfig } from '../../../contracts/config/load-config.ts';
 import { withStoredSettings } from '../../../contracts/config/stored-settings.ts';
 import { systemCodeOf } from '../../../base/core/errors.ts';
+import type { NodeId } from '../../../base/core/ids.ts';
 import { dataDirectoryOf } from '../../../storage/data-directory/data-directory.ts';
 import {
   candidateDirectories,
@@ -26,6 +28,8 @@ import {
 import { misuse } from '../command.ts';
 import type { LocalCluster } from '../local/local-cluster.ts';
 import { publicEndpointOverride } from '../public-endpoint-variable.ts';
+import { firstOf, sourcesOf } from '../s3d-flags.ts';
+import { addressOfS3 } from '../s3d-settings.ts';
 import { isUsualClusterRunning, localCluster } from './clusters.ts';
 
 export interface NodeChoice {
@@ -93,7 +97,17 @@ export function clusterOfNode(
   if (self === undefined) throw misuse(`${configFile} has no node. Add its [[storage]] entry.`);
   const directory = dataDirectoryOf(basePath, self);
   const record = readLayoutCopy(directory, file);
-  if (record === undefined) return localCluster(file, basePath);
+  const s3Host = firstOf([...sourcesOf({}, environment), ...sourcesOf({}, variables)], addressOfS3)?.text;
+  if (record === undefined) return localCluster(withS3Host(file, self, s3Host), basePath);
   const { config } = withStoredSettings(file, nodeOf(file, self), record.settings);
-  return localCluster(localConfig(config, record, self, directory), basePath);
+  return localCluster(withS3Host(localConfig(config, record, self, directory), self, s3Host), basePath);
+}
+
+/** A variable of `s3d` moves the S3 listener of this node only. `s3d` reports a value that is no address. */
+function withS3Host(config: Config, self: NodeId, host: string | undefined): Config {
+  if (host === undefined || listenHost(host) !== undefined) return config;
+  const nodes = config.nodes.map((node) =>
+    node.id === self && node.gateway !== undefined ? { ...node, gateway: { ...node.gateway, host } } : node,
+  );
+  return { ...config, nodes };
 }

@@ -250,6 +250,12 @@ describe('an installed node', () => {
     expect(defaultNode({ ...withUp, configDir: plan.configDirectory })).toMatchObject({ id: 1 });
   });
 
+  test.each(['::1', '127.0.0.9', '::', '1'])('is probed where PREDASTORE_HOST=%s makes it listen', (text) => {
+    const variables = { ...environment, PREDASTORE_HOST: text };
+    const [probed] = clusterOfNode(readInstalledNode(plan.configDirectory), variables).nodes;
+    expect(probed.gateway).toEqual(resolveSettings({}, variables).settings.node.gateway);
+  });
+
   test('is found by object commands as by operator commands', async () => {
     const optionsWith = (more: Record<string, string>, flags = {}) =>
       connectionOf(flags, { ...environment, ...more });
