@@ -6,7 +6,7 @@ import type { Stops } from '../base/platform/task-stops.ts';
 const ONLY_REQUESTS = 'It acts only on a request, whose caller gets the error.';
 const FAILS_CLOSED = 'It acts only on a request, and refuses access when it fails.';
 
-/** @internal The node needs only the names. */
+/** The node needs only the names. */
 export const FEATURE_STOPS = {
   traffic: 'It only measures, and no data depends on the result.',
   kms: {
