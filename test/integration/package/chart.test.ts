@@ -89,6 +89,20 @@ const CLUSTERS = {
     expect(ofHold).toBe(ofNode);
   });
 
+  test.each([
+    ['extraEnv[0].name=added,extraEnv[0].value=on', 2],
+    ['extraVolumeMounts[0].name=added,extraVolumeMounts[0].mountPath=/run/more', 2],
+    ['extraVolumes[0].name=added,extraVolumes[0].secret.secretName=more', 1],
+    ['podAnnotations.note=added', 1],
+    ['nodeSelector.pool=added', 1],
+    ['tolerations[0].key=added,tolerations[0].operator=Exists', 1],
+    ['image.pullSecrets={added}', 1],
+    ['priorityClassName=added', 1],
+  ])('the pods are valid YAML with %s', async (values, times) => {
+    const pods = await renderChart('statefulset.yaml', `keys.existingSecret=mine,${values}`);
+    expect(pods.match(/added/g)).toHaveLength(times);
+  });
+
   test('the pods trust the addresses of the Ingress controller only on the plain port', async () => {
     const pods = await renderChart('statefulset.yaml', `keys.existingSecret=mine,${INGRESS},${PROXIES}`);
     expect(pods).toMatch(/http_proxies = \[\\?"10\.244\.0\.0\/16/);

@@ -58,7 +58,7 @@ env:
     value: {{ toToml . | replace "$" "$$" | quote }}
   {{- end }}
   {{- with .Values.extraEnv }}
-  {{- toYaml . | nindent 12 }}
+  {{- toYaml . | nindent 2 }}
   {{- end }}
 volumeMounts:
   {{- range $claims }}
@@ -74,6 +74,6 @@ volumeMounts:
   - { name: metrics, mountPath: /run/metrics, readOnly: true }
   {{- end }}
   {{- with .Values.extraVolumeMounts }}
-  {{- toYaml . | nindent 12 }}
+  {{- toYaml . | nindent 2 }}
   {{- end }}
 {{- end }}
