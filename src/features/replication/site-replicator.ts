@@ -21,6 +21,7 @@ import { travelsInParts } from './part-plan.ts';
 import { RetrySchedule, type ScheduledFailure, type ScheduledVersion } from './retry-schedule.ts';
 import { SiteScans, type ScanScope } from './site-scans.ts';
 import type { ReplicationSites } from './sites/replication-sites.ts';
+import { VerificationProgress } from './verification-progress.ts';
 import type { ScanOptions, VersionReader } from './version-reader.ts';
 import { needsVerification, wasAttempted, type CopyParts, type VersionToCopy } from './version-to-copy.ts';
 
@@ -59,6 +60,8 @@ export class SiteReplicator {
   readonly #backlog = new Backlog();
   readonly #scans: SiteScans;
   readonly #retries: RetrySchedule;
+  /** Replaced for each verification, which must not rely on the answers that an earlier one got. */
+  #progress = new VerificationProgress();
   /** Present from a failure of the connection until the next answer of the site, which fires `ended`. */
   #outage: { reason: string; readonly ended: AbortController } | undefined;
   /** Why the site refused the last version; undefined if it accepted it. */
@@ -123,8 +126,9 @@ export class SiteReplicator {
     const rules = bucket.settings?.replication?.Rules ?? [];
     const { sites, site } = this.#parts;
     const routes = rules.map((rule) => sites.route(bucket, rule));
-    if (routes.some(({ kind, siteName }) => kind === 'allowed' && siteName === site.config.name))
-      this.#scans.request(bucket.id, { verify }, 'now');
+    if (!routes.some(({ kind, siteName }) => kind === 'allowed' && siteName === site.config.name)) return;
+    if (verify) this.#progress = new VerificationProgress();
+    this.#scans.request(bucket.id, { verify }, 'now');
   }
 
   /** Ends the delays of all versions of a bucket that wait for a retry. */
@@ -227,7 +231,10 @@ export class SiteReplicator {
     /** The destinations that still lack an older version of the key. */
     const incomplete = new Set<string>();
     const missing = new Set<string>();
-    for (const version of await this.#versionsToCopy(entry)) {
+    // Another verification may begin while the versions are read. This work must not count for that one.
+    const progress = this.#progress;
+    const { versions, finish } = progress.resume(entry, await this.#versionsToCopy(entry));
+    for (const version of versions) {
       await this.#parts.bandwidth.begin(this.#signal);
       if (this.#signal.aborted) break;
       const isPostponed = incomplete.has(version.to) && !(await this.#acceptsAnyOrder(version));
@@ -237,6 +244,8 @@ export class SiteReplicator {
       if (outcome === 'deferred') incomplete.add(version.to);
       else if (outcome === 'no-bucket') missing.add(version.to);
       else if (outcome !== 'done') return outcome === 'moved';
+      // Otherwise the result may change once an older version has been sent.
+      else if (!isPostponed && !wasBucketMissing) finish(version);
     }
     return true;
   }
