@@ -81,7 +81,7 @@ test('a reset deletes its present and earlier keys, and does not begin beside an
   expect(readdirSync(directory)).toEqual(before);
   for (const file of [misnamed, nested]) rmSync(file);
   const { paths } = JSON.parse(reset('--dry-run', '--json').stdout);
-  expect(paths).toEqual(expect.arrayContaining([keyFile, data]));
+  expect(paths).toEqual(expect.arrayContaining([keyFile, data.path]));
   expect(paths.filter((path) => existsSync(path))).toEqual(paths);
   expect(reset()).toMatchObject({ status: 0 });
   expect(paths.filter((path) => existsSync(path))).toEqual([]);
