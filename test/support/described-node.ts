@@ -51,7 +51,10 @@ export class DescribedNode {
   }
 
   /** Resolves when every disk has been checked. */
-  async start(disks = 0, options: { restores?: boolean; isForming?: boolean } = {}): Promise<void> {
+  async start(
+    disks = 0,
+    options: { restores?: boolean; isForming?: boolean; isCarriedOver?: boolean } = {},
+  ): Promise<void> {
     const { node, changesBytesMax } = this;
     this.opened = await this.planes.open(this.nats.urls, 1, node.directory.view, {
       streamMessages: 5,

@@ -38,6 +38,7 @@ type Overrides = Partial<
     | 'servers'
     | 'restores'
     | 'isForming'
+    | 'isCarriedOver'
     | 'rollback'
     | 'fileStoreBytes'
     | 'serverDisk'

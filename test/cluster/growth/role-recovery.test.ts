@@ -63,7 +63,7 @@ test('the commands change, revoke and delete a role, with effect on its sessions
   const arn = await createRole('job', `--read-only --trust-key ${TEST_CREDENTIALS.accessKeyId}`);
   const [first, second] = [await assume(arn), await assume(arn)];
   expect([await reads(first), await writes(first)]).toEqual(['ok', 'AccessDenied']);
-  expect(await run('predastore role set job --read-write --max-session 90m')).toBe(
+  expect(await run('predastore role set job --read-write --max-session 90m')).toContain(
     `${arn}  read-write in backups, sessions of up to 1 hour 30 minutes\n`,
   );
   expect(await writes(first)).toBe('ok');

@@ -187,7 +187,7 @@ test.each([
     const other = await one.planes.open(one.nats.urls, 2);
     await (await jetstreamManager(other.bus.control.nats)).streams.delete('KV_s3');
     await one.planes.close(other);
-    await one.start(0, { restores: true, isForming });
+    await one.start(0, { restores: true, isForming, isCarriedOver: isForming });
     expect(one.holds).toEqual([undefined, held]);
   },
   60_000,
