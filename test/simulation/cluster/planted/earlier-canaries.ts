@@ -32,8 +32,8 @@ const NO_ORPHAN_MARK: SourceEdit = [
 
 const withoutTask = (name: string): SourceEdit => [
   MAINTENANCE,
-  'plan[task].enabled',
-  `plan[task].enabled && task !== '${name}'`,
+  '=> plan[task].enabled',
+  `=> plan[task].enabled && task !== '${name}'`,
 ];
 
 const failedPutAs = (outcome: string): SourceEdit =>
