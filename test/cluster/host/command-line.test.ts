@@ -186,7 +186,9 @@ describe('put -', () => {
 
 test('changes of a key are reported as JSON', async () => {
   const { access_key_id: id } = await json('key create');
-  expect(await json(`key limit ${id} --read-only`)).toMatchObject({ scope: { read_only: true } });
+  const { code, stdout, stderr } = await run(`key limit ${id} --read-only --json`);
+  expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringContaining('To restore the earlier') });
+  expect(JSON.parse(stdout)).toMatchObject({ scope: { read_only: true } });
   expect(await json(`key revoke ${id}`)).toMatchObject({ access_key_id: id });
 }, 60_000);
 
