@@ -184,13 +184,14 @@ afterEach(async () => {
     await fill(code);
   }
 
-  /** These pods share a network, where one that joins cannot inherit the address 0.0.0.0 from another. */
+  /** These pods share a network, where one that joins cannot inherit a wildcard address from another. */
   function listensOnOwnAddress(name: string): boolean {
     const file = path(name, 'data/config/cluster.toml');
     if (!fs.existsSync(file) || fs.existsSync(path(name, 'data/config/setup.json'))) return false;
     const text = fs.readFileSync(file, 'utf8');
-    if (!text.includes('0.0.0.0')) return true;
-    fs.writeFileSync(`${file}.new`, text.replace('0.0.0.0', addressOf(name)), { mode: 0o600 });
+    const wildcard = /(?<=")(0\.0\.0\.0|::)(?=")/;
+    if (!wildcard.test(text)) return true;
+    fs.writeFileSync(`${file}.new`, text.replace(wildcard, addressOf(name)), { mode: 0o600 });
     fs.renameSync(`${file}.new`, file);
     return true;
   }
