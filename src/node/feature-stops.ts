@@ -54,7 +54,7 @@ export const FEATURE_STOPS = {
     'class-full': 'The disks of a class are full.',
     'reencoding-stalled': 'Objects cannot move to their class.',
   },
-  recovery: { 'deletions-held': 'Nobody accepts a provisional recovery.' },
+  recovery: { 'deletions-held': 'No operator accepts a provisional recovery.' },
   rename: ONLY_REQUESTS,
   append: ONLY_REQUESTS,
   'NATS logins': { 'task-failing': 'The check that closes revoked logins fails.' },

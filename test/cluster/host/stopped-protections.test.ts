@@ -105,12 +105,12 @@ async function watchBucket(Bucket) {
   await s3('PutBucketNotificationConfiguration', { Bucket, NotificationConfiguration });
 }
 
-/** By finding. `mend` follows the printed remedy. */
+/** By finding. `repair` follows the printed remedy. */
 const STOPS = {
   'schedule-failing': {
     cause: async () =>
       cluster.ask(1, 'AdminRevokeKey', { access_key_id: await scheduleOfNewKey('often', 60) }),
-    mend: () =>
+    repair: () =>
       followRemedy(terminal, 'status', 'lists the failures', async ({ run }) => {
         expect(await run('predastore snapshot schedules', { code: 1 })).toContain('FAILED (AccessDenied)');
         const account = TEST_CREDENTIALS.accountId;
@@ -119,7 +119,7 @@ const STOPS = {
   },
   'access-log-failing': {
     cause: () => rmSync(logs, { recursive: true }),
-    mend: () => mkdirSync(logs),
+    repair: () => mkdirSync(logs),
   },
   'bucket-log-failing': {
     cause: async () => {
@@ -128,7 +128,7 @@ const STOPS = {
       await s3('PutBucketLogging', { Bucket: 'logged', BucketLoggingStatus });
       await s3('DeleteBucket', { Bucket: 'target' });
     },
-    mend: () => s3('CreateBucket', { Bucket: 'target' }),
+    repair: () => s3('CreateBucket', { Bucket: 'target' }),
   },
   'backup-failing': {
     alert: 'PredastoreCopiesFailing',
@@ -137,7 +137,7 @@ const STOPS = {
       writeFileSync(nodeFile('metadata-copies'), '');
       await cluster.ask(1, 'AdminMaintenance', { start: 'copies' });
     },
-    mend: () =>
+    repair: () =>
       followRemedy(terminal, 'status', 'Remove the cause, and run', ({ run }) => {
         rmSync(nodeFile('metadata-copies'));
         return run('predastore tasks start backups');
@@ -157,7 +157,7 @@ const STOPS = {
       await predastore('replication pause');
       await until(showsPause, LIMIT_MS);
     },
-    mend: () =>
+    repair: () =>
       followRemedy(terminal, 'status', '"predastore replication resume"', async ({ run }) => {
         await run('predastore replication resume');
         await until(async () => !(await showsPause()), LIMIT_MS);
@@ -169,7 +169,7 @@ const STOPS = {
       await predastore('webhook remove removed-hook');
       await predastore('webhook set narrowed-hook --account 111122223333');
     },
-    mend: async () => {
+    repair: async () => {
       await predastore(`webhook add removed-hook --url ${receiver.url} --account '*'`);
       const values = { NAME: 'narrowed-hook', ACCOUNT: TEST_CREDENTIALS.accountId };
       await followRemedy(terminal, 'status', 'or restore the webhook with', ({ run }) =>
@@ -186,7 +186,7 @@ const STOPS = {
       await predastore("webhook set dropped --account '*'");
       expect(await predastore('webhook show dropped')).toContain('1 event of accounts that may not use');
     },
-    mend: () =>
+    repair: () =>
       followRemedy(terminal, 'status', 'have the receivers list their buckets again', ({ run }) =>
         run('predastore webhook acknowledge'),
       ),
@@ -194,7 +194,7 @@ const STOPS = {
   'vault-unavailable': {
     alert: 'PredastoreVaultUnavailable',
     cause: () => (isSealed = true),
-    mend: () => (isSealed = false),
+    repair: () => (isSealed = false),
   },
   'certificate-unusable': {
     cause: () => {
@@ -203,7 +203,7 @@ const STOPS = {
       const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
       writeFileSync(keyFile, privateKey.export({ type: 'pkcs8', format: 'pem' }));
     },
-    mend: () => {
+    repair: () => {
       const { keyFile } = certificateFilesIn(join(cluster.directory, 'certs'));
       copyFileSync(`${keyFile}.kept`, keyFile);
     },
@@ -215,7 +215,7 @@ const STOPS = {
         const scrub = { ...notes.scrub, startedMs: Date.now() - 61 * DAY_MS, completedMs: 0 };
         writeFileSync(nodeFile('maintenance.json'), JSON.stringify({ ...notes, scrub }));
       }),
-    mend: () =>
+    repair: () =>
       followRemedy(terminal, 'status', 'for a pass at full speed', ({ run }) =>
         run('predastore tasks start scrub'),
       ),
@@ -232,11 +232,11 @@ test('a new store is calm, also with a schedule that has no bucket yet', async (
 test.each(STOPS_ON_ONE_NODE)(
   '%s fails check and raises an alert until its remedy is followed',
   async (code) => {
-    const { cause, mend, alert = 'PredastoreFinding' } = STOPS[code];
+    const { cause, repair, alert = 'PredastoreFinding' } = STOPS[code];
     await cause();
     await until(async () => (await severityOf(code)) !== undefined, LIMIT_MS);
     await expectOutcome([code], [alert]);
-    await mend();
+    await repair();
     await until(async () => (await severityOf(code)) === undefined, LIMIT_MS);
     await expectOutcome([], []);
   },
