@@ -255,11 +255,22 @@ export class TestCluster {
 
   /** As an operator: `predastore …` about this cluster, with the nodes that are to come; `text` is all it printed. */
   predastore(...args: readonly string[]): Promise<{ code: number | null; text: string }> {
-    return outputOf(
-      spawn(process.execPath, [...COMMAND_FLAGS, PREDASTORE, ...args, join(this.directory, 'later.toml')], {
-        env: { ...process.env, PREDA_DIR: this.directory },
-      }),
-    );
+    return outputOf(this.#spawnCommand(args));
+  }
+
+  /** Runs a command with `--json`, and returns the document of its standard output. Throws unless it exits with 0. */
+  async json(...args: readonly string[]): Promise<Record<string, unknown>> {
+    const child = this.#spawnCommand([...args, '--json']);
+    let document = '';
+    child.stdout.on('data', (chunk: Buffer) => (document += chunk.toString()));
+    const { code, text } = await outputOf(child);
+    if (code !== 0) throw new Error(`predastore ${args.join(' ')} has exited with ${code}: ${text}`);
+    return JSON.parse(document);
+  }
+
+  #spawnCommand(args: readonly string[]): ChildProcessWithoutNullStreams {
+    const command = [...COMMAND_FLAGS, PREDASTORE, ...args, join(this.directory, 'later.toml')];
+    return spawn(process.execPath, command, { env: { ...process.env, PREDA_DIR: this.directory } });
   }
 
   get nodeIds(): readonly NodeId[] {

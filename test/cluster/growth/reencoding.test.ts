@@ -165,13 +165,9 @@ test(
     await until(async () => (await erasure()).reencoding.state === 'waiting');
     await cluster.restart(3);
     await cluster.ask(1, 'AdminErasure', { action: 'limit', limit_mib_per_second: 100 });
-    const { code, text } = await cluster.predastore('rs', '--wait', '--json');
-    expect({ code, status: JSON.parse(text.slice(text.indexOf('{'))) }).toMatchObject({
-      code: 0,
-      status: {
-        reencoding: { state: 'done' },
-        codes: [{ data_shards: 2, parity_shards: 1, objects: OBJECTS + 1 }],
-      },
+    expect(await cluster.json('rs', '--wait')).toMatchObject({
+      reencoding: { state: 'done' },
+      codes: [{ data_shards: 2, parity_shards: 1, objects: OBJECTS + 1 }],
     });
     await until(async () => (await health()).failures_tolerated === 1);
     expect((await cluster.predastore('rs', 'set', '1+0')).text).toMatch(

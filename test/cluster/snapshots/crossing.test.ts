@@ -115,12 +115,6 @@ async function removeBucket(Bucket: string): Promise<void> {
   await s3.send(new DeleteBucketCommand({ Bucket }));
 }
 
-async function command(...args: string[]) {
-  const { code, text } = await cluster.predastore(...args, '--json');
-  expect({ code, text }).toMatchObject({ code: 0 });
-  return JSON.parse(text.slice(text.indexOf('{')));
-}
-
 async function post(path: string, query: Record<string, string>): Promise<string> {
   const wire = cluster.wire(2, { silenceMs: LIMIT_MS });
   const { status, body } = await wire.send({ method: 'POST', path, query }).finally(() => wire.close());
@@ -216,7 +210,7 @@ test(
 test(
   'the commands finish the fork and restore both buckets, although a node has just failed',
   async () => {
-    const forked = await command('bucket', 'fork', 'plain', 'fork', '--snapshot', '1');
+    const forked = await cluster.json('bucket', 'fork', 'plain', 'fork', '--snapshot', '1');
     expect(forked).toMatchObject({ Objects: Object.keys(original.plain).length });
     expect(await contentOf('fork')).toEqual(original.plain);
 
@@ -226,10 +220,10 @@ test(
     expect(preview.text).toMatch(/^restore kms\nrestore kms-parts\n/);
     expect(await contentOf('plain')).toEqual(damaged.plain);
 
-    const restored = await command('snapshot', 'restore', '1', 'plain', '--yes');
+    const restored = await cluster.json('snapshot', 'restore', '1', 'plain', '--yes');
     expect(restored).toMatchObject({ Restored: 6, Removed: 1, Failed: 0, Differing: 0, UndoSnapshot: 2 });
     expect(await contentOf('plain')).toEqual(original.plain);
-    const again = await command('snapshot', 'restore', '1', 'plain', '--yes');
+    const again = await cluster.json('snapshot', 'restore', '1', 'plain', '--yes');
     expect([again.Restored, again.Removed, again.UndoSnapshot]).toEqual([0, 0, undefined]);
 
     await post('/locked', { 'restore-snapshot': '', snapshot: '1' });
@@ -249,9 +243,9 @@ test(
   async () => {
     await cluster.restart(3);
     await removeBucket('plain');
-    await command('bucket', 'fork', 'plain', 'plain', '--snapshot', '2');
+    await cluster.json('bucket', 'fork', 'plain', 'plain', '--snapshot', '2');
     expect(await contentOf('plain')).toEqual(damaged.plain);
-    for (const snapshot of ['1', '2']) await command('snapshot', 'delete', snapshot);
+    for (const snapshot of ['1', '2']) await cluster.json('snapshot', 'delete', snapshot);
     await removeBucket('fork');
     const { Versions } = await s3.send(new ListObjectVersionsCommand({ Bucket: 'locked' }));
     expect(Versions).toHaveLength(lockedVersions.length + 2);
