@@ -12,14 +12,17 @@
 // --wait gives a command that must succeed before each round of that store. Give Predastore
 // `predastore status --wait`, because it elects leaders and sweeps for lost shards after a pause. Before its
 // first round, Predastore gets a fixed number of requests of each kind, for at most --warm-up seconds each.
-// --nats names the store that the variables of `predastore client-key` lead to. Only it gets the NATS rows.
+// A checkout runs the NATS rows with its own clients; those of the Go client need Go. An endpoint runs them
+// only if --nats names it, as the store that the variables of `predastore client-key` lead to.
+// The rows of 1 GiB run only if --rows names them.
 // --no-versioning names a store that cannot run the rows of versioned buckets.
 // --raw appends each measurement to a file, as a line of JSON. All endpoints take the credentials of
 // AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and the region of AWS_DEFAULT_REGION.
 
 import { appendFileSync, readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { connectStore } from '../../src/net/client/index.ts';
+import { PROJECT_DIRECTORY } from '../../src/base/platform/version.ts';
+import { canBuildGoPrograms } from '../test/go-program.ts';
 import { startCheckout } from './load/local-nodes.ts';
 import { MeasuredStore, type Measurement, type Row } from './load/measured-store.ts';
 import { cpuRatioOf, tablesOf } from './load/store-tables.ts';
@@ -42,10 +45,29 @@ const LARGE_GETS: Work = { operation: 'get', sizeBytes: 4 * MIB, objects: 24 };
 const RANGES: Work = { ...LARGE_GETS, rangeBytes: 64 * KIB };
 const GUEST: Work = { ...RANGES, connections: 1 };
 const BLOCKS: Work = { ...GUEST, rangeBytes: 4 * KIB };
+const IMAGE: Work = { operation: 'get', sizeBytes: 1024 * MIB, objects: 1, connections: 1 };
+
+/** The same load over HTTPS, and over NATS with each client. */
+function onAllRoutes(name: string, work: Work): Record<string, Work> {
+  return {
+    [name]: work,
+    [`NATS, ${name}`]: { ...work, natsClient: 'typescript' },
+    [`NATS from Go, ${name}`]: { ...work, natsClient: 'go' },
+  };
+}
+
+/** A guest's reads over HTTPS and over NATS, while another client moves large objects over NATS. */
+function besideNats(name: string, { operation, sizeBytes, objects }: Work): Record<string, Work> {
+  const beside = { operation, sizeBytes, objects, connections: 16, natsClient: 'typescript' } as const;
+  return {
+    [`4 KiB beside ${name}`]: { ...BLOCKS, beside },
+    [`NATS, 4 KiB beside ${name}`]: { ...BLOCKS, natsClient: 'typescript', beside },
+  };
+}
 
 /** The reads come first, so that they do not share the machine with the aftermath of the writes. */
 const ROWS: Readonly<Record<string, Work>> = {
-  '4 KiB range, uncached, alone': { ...BLOCKS, order: 'cycle' },
+  ...onAllRoutes('4 KiB range, uncached, alone', { ...BLOCKS, order: 'cycle' }),
   '4 KiB range, uncached': { ...BLOCKS, order: 'cycle', connections: 16 },
   '64 KiB range, uncached, alone': { ...GUEST, order: 'cycle' },
   '64 KiB range, uncached': { ...RANGES, order: 'cycle' },
@@ -60,23 +82,24 @@ const ROWS: Readonly<Record<string, Work>> = {
   'list 1000 keys': { operation: 'list', sizeBytes: KIB, objects: 1000 },
   'GET 1 MiB, alone': { operation: 'get', sizeBytes: MIB, objects: 48, connections: 1 },
   'GET 1 MiB': { operation: 'get', sizeBytes: MIB, objects: 48 },
-  'GET 4 MiB': LARGE_GETS,
+  ...onAllRoutes('GET 4 MiB', LARGE_GETS),
+  ...onAllRoutes('GET 1 GiB, alone', IMAGE),
   '64 KiB beside large GETs': { ...GUEST, beside: { ...LARGE_GETS, connections: 16 } },
-  'NATS, 4 KiB range, uncached, alone': { ...BLOCKS, order: 'cycle', usesNats: true },
-  'NATS, GET 4 MiB': { ...LARGE_GETS, usesNats: true },
+  ...besideNats('large NATS GETs', LARGE_GETS),
   'PUT 4 KiB, alone': { ...SMALL_PUTS, connections: 1 },
   'PUT 4 KiB': SMALL_PUTS,
   'PUT 4 KiB, overwriting': OVERWRITES,
   'PUT 4 KiB, versioned': { ...SMALL_PUTS, isVersioned: true },
-  'NATS, PUT 4 KiB': { ...SMALL_PUTS, usesNats: true },
+  'NATS, PUT 4 KiB': { ...SMALL_PUTS, natsClient: 'typescript' },
   DELETE: { ...DELETES, objects: 1500 },
   'DeleteObjects, per key, alone': { ...DELETES, keysPerRequest: 1000, connections: 1 },
   '64 KiB beside small PUTs': { ...GUEST, beside: { ...SMALL_PUTS, connections: 1 } },
   'PUT 1 MiB': { ...SMALL_PUTS, sizeBytes: MIB },
   'PUT 4 MiB, alone': { ...LARGE_PUTS, connections: 1 },
-  'PUT 4 MiB': LARGE_PUTS,
-  'NATS, PUT 4 MiB': { ...LARGE_PUTS, usesNats: true },
+  ...onAllRoutes('PUT 4 MiB', LARGE_PUTS),
+  ...onAllRoutes('PUT 1 GiB, alone', { ...IMAGE, operation: 'put' }),
   '64 KiB beside large PUTs': { ...GUEST, beside: { ...LARGE_PUTS, connections: 16 } },
+  ...besideNats('large NATS PUTs', LARGE_PUTS),
 };
 
 const { values, positionals } = parseArgs({
@@ -103,7 +126,6 @@ for (const name of [values.nats, values['no-versioning']])
 const cpuLimit = Number(values['cpu-limit'] ?? Infinity);
 if (values['cpu-limit'] !== undefined && (Number.isNaN(cpuLimit) || positionals.length < 2))
   throw new Error('--cpu-limit needs a number and two stores.');
-const natsClient = values.nats === undefined ? undefined : await connectStore();
 
 async function storeOf(text: string, index: number): Promise<Store> {
   const [, name, endpoint, pids = ''] = /^([^=]+)=([^,]+)(?:,(.*))?$/.exec(text) ?? [];
@@ -122,7 +144,7 @@ async function storeOf(text: string, index: number): Promise<Store> {
     endpoint: url,
     pids: pids.split(',').filter((pid) => pid !== ''),
     ca: values.ca === undefined ? undefined : readFileSync(values.ca),
-    natsClient: name === values.nats ? natsClient : undefined,
+    nats: name === values.nats ? { checkout: PROJECT_DIRECTORY, environment: { ...process.env } } : undefined,
     identity: {
       accessKeyId: process.env['AWS_ACCESS_KEY_ID'] ?? '',
       secretAccessKey: process.env['AWS_SECRET_ACCESS_KEY'] ?? '',
@@ -131,11 +153,13 @@ async function storeOf(text: string, index: number): Promise<Store> {
   };
 }
 
-const wanted = values.rows?.split(';') ?? Object.keys(ROWS);
+const wanted = values.rows?.split(';') ?? Object.keys(ROWS).filter((name) => !name.includes('1 GiB'));
 const unknown = wanted.find((name) => !Object.hasOwn(ROWS, name));
 if (unknown !== undefined)
   throw new Error(`There is no row "${unknown}". The rows are: ${Object.keys(ROWS).join('; ')}`);
-const rows = Object.entries(ROWS).filter(([name]) => wanted.includes(name));
+const named = Object.entries(ROWS).filter(([name]) => wanted.includes(name));
+const needsGo = ([, { natsClient }]: Row): boolean => natsClient === 'go';
+const rows = named.some(needsGo) && !canBuildGoPrograms() ? named.filter((row) => !needsGo(row)) : named;
 const times = { durationMs: Number(values.duration) * 1000, warmUpMaxMs: Number(values['warm-up']) * 1000 };
 const stores: MeasuredStore[] = [];
 const unused = values.wait.find((text) => !names.some((name) => text.startsWith(`${name}=`)));
@@ -162,8 +186,9 @@ for (const [index, argument] of positionals.entries()) {
 }
 let exitCode = 0;
 
-function supports({ name }: MeasuredStore, [, { usesNats = false, isVersioned = false }]: Row): boolean {
-  return (!usesNats || name === values.nats) && (!isVersioned || name !== values['no-versioning']);
+function supports({ name, hasNats }: MeasuredStore, [, { natsClient, beside, isVersioned }]: Row): boolean {
+  const usesNats = (natsClient ?? beside?.natsClient) !== undefined;
+  return (!usesNats || hasNats) && (isVersioned !== true || name !== values['no-versioning']);
 }
 
 /**

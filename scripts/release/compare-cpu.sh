@@ -1,6 +1,6 @@
 #!/bin/sh
 # What `make bench-release` runs: builds an earlier commit in .cache/previous, and compares this checkout with it
-# in every row of s3-table.ts that uses HTTPS. Both run on the Node.js and the nats-server that we ship now.
+# in the usual rows of s3-table.ts. Both run on the Node.js and the nats-server that we ship now.
 #
 #   ./scripts/release/compare-cpu.sh TAG_OR_COMMIT [options of s3-table.js]
 set -eu

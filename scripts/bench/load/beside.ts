@@ -2,10 +2,14 @@
 
 import { on, once } from 'node:events';
 import { parentPort, Worker, workerData } from 'node:worker_threads';
+import { present } from '../../../src/base/core/assert.ts';
+import { openNatsRoute, type NatsAccess, type NatsClientName } from './nats-route.ts';
 import { prepareLoad, type LoadOptions, type LoadResult } from './workload.ts';
 
 /** The options that can be passed to a worker thread. */
-type Order = Omit<LoadOptions, 'endpoints' | 'ca' | 'keyOf' | 'natsClient' | 'onBegin' | 'onEnd'> & {
+type Order = Omit<LoadOptions, 'endpoints' | 'ca' | 'keyOf' | 'natsRoute' | 'onBegin' | 'onEnd'> & {
+  readonly natsClient?: NatsClientName;
+  readonly nats?: NatsAccess | undefined;
   readonly endpoint: string;
   readonly ca: string | undefined;
 };
@@ -26,9 +30,10 @@ export async function prepareBeside(order: Order): Promise<(warmUpMs: number) =>
 }
 
 if (parentPort !== null) {
-  const { endpoint, ca, ...order } = workerData as Order;
+  const { endpoint, ca, natsClient, nats, ...order } = workerData as Order;
   const run = await prepareLoad({
     ...order,
+    natsRoute: natsClient && (await openNatsRoute(natsClient, present(nats, 'access to NATS'))),
     endpoints: [new URL(endpoint)],
     ca: ca === undefined ? ca : Buffer.from(ca),
   });

@@ -14,6 +14,7 @@ import { systemRandom } from '../../../src/base/platform/random.ts';
 import { PROJECT_DIRECTORY } from '../../../src/base/platform/version.ts';
 import { present } from '../../../src/base/core/assert.ts';
 import { runningProcess, signalProcess } from '../../../src/storage/data-directory/process-record.ts';
+import type { NatsAccess } from './nats-route.ts';
 import type { Store } from './turns.ts';
 
 export const IDENTITY = {
@@ -73,19 +74,22 @@ export async function startCheckout(
   const parent = await mkdtemp(join(tmpdir(), 'predastore-bench-'));
   const cluster = await clusterIn(join(parent, 'cluster'), hosts, '[nats]\ntls = true');
   const env = { ...(await nodeEnvironment()), PREDA_DIR: cluster.directory };
-  const dev = (...args: string[]): Buffer =>
-    execFileSync(join(checkout, 'bin/predastore'), ['dev', ...args, cluster.config.file], {
+  const predastore = (...args: string[]): string =>
+    execFileSync(join(checkout, 'bin/predastore'), [...args, cluster.config.file], {
       env,
       stdio: 'pipe',
+      encoding: 'utf8',
     });
   const pids: number[] = [];
   process.once('exit', () => {
     // The data is deleted, so the nodes need not drain. `down` also stops those of an incomplete start.
     for (const pid of pids) signalProcess(pid, 'SIGKILL');
-    dev('down');
+    predastore('dev', 'down');
     rmSync(parent, { recursive: true });
   });
-  dev('up', '--wait');
+  predastore('dev', 'up', '--wait');
+  const clientKey = predastore('client-key', '--json', join(parent, 'client.nk'));
+  const { environment } = JSON.parse(clientKey) as Pick<NatsAccess, 'environment'>;
   const records = cluster.nodes.flatMap(({ id }) => [
     cluster.files.recordFile(id),
     cluster.files.natsRecord(id),
@@ -96,5 +100,6 @@ export async function startCheckout(
     pids: pids.map(String),
     ca: await readFile(cluster.certificates.caFile),
     identity: IDENTITY,
+    nats: { checkout, environment },
   };
 }

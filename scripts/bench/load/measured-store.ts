@@ -8,10 +8,12 @@ import { get as getSecure } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { present } from '../../../src/base/core/assert.ts';
 import { signalProcess } from '../../../src/storage/data-directory/process-record.ts';
 import { prepareBeside } from './beside.ts';
+import { openNatsRoute, type NatsClientName, type NatsRoute } from './nats-route.ts';
 import { summarise } from './report.ts';
-import { nodeThreadTimesOf, threadMsOf } from './thread-times.ts';
+import { nodeThreadTimesOf, programOf, threadMsOf } from './thread-times.ts';
 import { BUCKET, cpuMsOf, type Store, type Work } from './turns.ts';
 import { prepareLoad, runLoad, type Load, type LoadOptions } from './workload.ts';
 
@@ -28,6 +30,8 @@ const QUIET_MS = 400;
 const QUIET_CPU_SHARE = 0.2;
 /** V8 optimizes a function after a number of calls. These counts suffice for a request's code. */
 const WARM_UP_REQUESTS = { smallRead: 15_000, smallWrite: 5_000, large: 300 };
+/** Larger objects run the code that the other rows have warmed up. */
+const WARM_UP_BYTES_MAX = 64 * MIB;
 const WARM_UP_STEP_MS = 1_000;
 
 const run = promisify(exec);
@@ -49,6 +53,12 @@ export interface Measurement {
   readonly mainThreadsMs: number;
   /** The share of it that V8's own threads used to compile and to collect garbage. NaN likewise. */
   readonly v8Share: number;
+  /** The part of it in each nats-server, the busiest first. */
+  readonly natsServersMs: readonly number[];
+  /** The bytes that they have written for each byte of a body, which is the number of servers on its way. */
+  readonly natsHops: number;
+  /** The CPU time of the client for one request. It includes the client of a background load. */
+  readonly clientMs: number;
   /** The share of short reads that Predastore's read cache served. NaN if it saw none. */
   readonly hitRate: number;
   readonly besidePerSecond: number;
@@ -71,11 +81,17 @@ export class MeasuredStore {
   readonly #options: MeasuringOptions;
   /** Rows that differ only in their connections share their objects. */
   readonly #loads = new Map<string, Load>();
+  readonly #routes = new Map<NatsClientName, NatsRoute>();
+  readonly #besides = new Map<Work['beside'], Awaited<ReturnType<typeof prepareBeside>>>();
 
   constructor(store: Store, options: MeasuringOptions) {
     this.name = store.name;
     this.#store = store;
     this.#options = options;
+  }
+
+  get hasNats(): boolean {
+    return this.#store.nats !== undefined;
   }
 
   signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
@@ -105,7 +121,7 @@ export class MeasuredStore {
     const warmed = new Set<Load>();
     for (const [row, work] of rows.toReversed()) {
       const load = await this.#loadOf(work);
-      if (warmed.has(load)) continue;
+      if (warmed.has(load) || work.sizeBytes > WARM_UP_BYTES_MAX) continue;
       warmed.add(load);
       const wanted = warmUpRequestsOf(work);
       const beganMs = performance.now();
@@ -147,16 +163,22 @@ export class MeasuredStore {
   }
 
   async #measure(work: Work): Promise<Omit<Measurement, 'store' | 'row' | 'round' | `${string}Mib`>> {
-    const { pids, endpoint, ca } = this.#store;
+    const { pids } = this.#store;
+    const load = await this.#loadOf(work);
     const options = this.#optionsOf(work);
     const { connections, durationMs } = options;
-    const load = await this.#loadOf(work);
-    const place = { endpoint: endpoint.href, ca: ca?.toString() };
-    const { identity, bucket, readShare, signedPayload, warmUpMs } = options;
-    const common = { identity, bucket, readShare, signedPayload, warmUpMs, durationMs, rangeBytes: 0 };
-    const beside = work.beside && (await prepareBeside({ ...common, ...place, ...work.beside }));
-    const used = { cpuMs: 0, mainThreadMs: 0, mainThreadsMs: 0, v8Ms: 0 };
+    const beside = work.beside && (await this.#besideOf(work.beside, options));
+    const clientPids = [String(process.pid), ...(options.natsRoute?.pids ?? [])];
+    const natsServers = pids
+      .filter((pid) => programOf(pid).startsWith('nats-server'))
+      .map((pid) => ({ pid, cpuMs: 0 }));
+    const used = { cpuMs: 0, mainThreadMs: 0, mainThreadsMs: 0, v8Ms: 0, clientMs: 0, natsBytes: 0 };
     const count = (sign: number): void => {
+      used.clientMs += sign * cpuMsOf(clientPids);
+      for (const server of natsServers) {
+        server.cpuMs += sign * cpuMsOf([server.pid]);
+        used.natsBytes += sign * writtenBytesOf(server.pid);
+      }
       used.cpuMs += sign * cpuMsOf(pids);
       if (pids[0] !== undefined) used.mainThreadMs += sign * threadMsOf(pids[0], pids[0]);
       const { mainMs, v8Ms } = nodeThreadTimesOf(pids);
@@ -180,13 +202,31 @@ export class MeasuredStore {
       mainThreadMs: used.mainThreadMs / result.requests,
       mainThreadsMs: used.mainThreadsMs / result.requests,
       v8Share: used.v8Ms / used.cpuMs,
+      natsServersMs: natsServers.map(({ cpuMs }) => cpuMs / result.requests).sort((a, b) => b - a),
+      natsHops: used.natsBytes / result.bytes,
+      clientMs: used.clientMs / result.requests,
       hitRate: growth('hits_total') / (growth('hits_total') + growth('misses_total')),
       besidePerSecond: other === undefined ? 0 : other.requests / other.seconds,
     };
   }
 
+  async #besideOf(work: NonNullable<Work['beside']>, options: LoadOptions): ReturnType<typeof prepareBeside> {
+    const { endpoint, ca, nats } = this.#store;
+    const place = { endpoint: endpoint.href, ca: ca?.toString(), nats };
+    const { identity, bucket, readShare, signedPayload, warmUpMs, durationMs } = options;
+    const common = { identity, bucket, readShare, signedPayload, warmUpMs, durationMs, rangeBytes: 0 };
+    const beside = this.#besides.get(work) ?? (await prepareBeside({ ...common, ...place, ...work }));
+    this.#besides.set(work, beside);
+    return beside;
+  }
+
   async #loadOf(work: Work): Promise<Load> {
-    const { operation, sizeBytes, order } = work;
+    const { operation, sizeBytes, order, natsClient } = work;
+    if (natsClient !== undefined && !this.#routes.has(natsClient))
+      this.#routes.set(
+        natsClient,
+        await openNatsRoute(natsClient, present(this.#store.nats, 'access to NATS')),
+      );
     const id = JSON.stringify({ ...work, connections: undefined, beside: undefined });
     const known = this.#loads.get(id);
     if (known !== undefined) return known;
@@ -199,7 +239,7 @@ export class MeasuredStore {
   }
 
   #optionsOf(work: Work): LoadOptions {
-    const { endpoint, ca, identity, natsClient, bucket = BUCKET } = this.#store;
+    const { endpoint, ca, identity, bucket = BUCKET } = this.#store;
     const usual = { connections: 16, rangeBytes: 0, readShare: 1, signedPayload: false, warmUpMs: 0 };
     return {
       ...usual,
@@ -208,7 +248,7 @@ export class MeasuredStore {
       ca,
       identity,
       bucket: work.isVersioned === true ? `${bucket}-versioned` : bucket,
-      natsClient: work.usesNats === true ? natsClient : undefined,
+      natsRoute: work.natsClient && this.#routes.get(work.natsClient),
       durationMs: this.#options.durationMs,
     };
   }
@@ -235,6 +275,11 @@ export class MeasuredStore {
 function warmUpRequestsOf({ operation, sizeBytes, rangeBytes = sizeBytes }: Work): number {
   if (operation === 'list' || rangeBytes >= MIB) return WARM_UP_REQUESTS.large;
   return ['put', 'delete'].includes(operation) ? WARM_UP_REQUESTS.smallWrite : WARM_UP_REQUESTS.smallRead;
+}
+
+/** Counts sockets and files. */
+function writtenBytesOf(pid: string): number {
+  return Number(/^wchar: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'latin1'))?.[1]);
 }
 
 function secondsSince(beganMs: number): string {

@@ -3,7 +3,7 @@
 import type { Measurement, Row } from './measured-store.ts';
 import { median, speedOf, type Work } from './turns.ts';
 
-type Figure = Exclude<keyof Measurement, 'store' | 'row' | 'round'>;
+type Figure = Exclude<keyof Measurement, 'store' | 'row' | 'round' | 'natsServersMs'>;
 
 const usual = (measurements: readonly Measurement[], figure: Figure): number =>
   median(measurements.map((measurement) => measurement[figure]));
@@ -52,6 +52,15 @@ const TABLES: Readonly<Record<string, Cell>> = {
     const share = usual(own, 'v8Share');
     return Number.isNaN(share) ? '-' : `${(100 * share).toFixed(1)} %`;
   },
+  'CPU of each nats-server, ms; servers that a body crosses': (own, _first, { natsClient }) => {
+    const servers = (own[0]?.natsServersMs ?? []).map((_, at) =>
+      median(own.map(({ natsServersMs }) => natsServersMs[at] ?? NaN)).toFixed(2),
+    );
+    const hops = natsClient === undefined ? '' : `; ${usual(own, 'natsHops').toFixed(1)}`;
+    return servers.length === 0 ? '-' : `${servers.join(', ')}${hops}`;
+  },
+  'CPU of the client, ms': (own, first) =>
+    `${usual(own, 'clientMs').toFixed(2)}${ratio(own, first, 'clientMs')}`,
   'rate of each round; cache hits': (own) => {
     const hitRate = usual(own, 'hitRate');
     const hits = Number.isNaN(hitRate) ? '' : `; ${Math.round(100 * hitRate)} %`;

@@ -33,6 +33,10 @@ export function threadTimesOf(pid: number | string): ThreadTimes {
   return times;
 }
 
+export function programOf(pid: string): string {
+  return basename(readlinkSync(`/proc/${pid}/exe`));
+}
+
 export function threadMsOf(pid: string, thread: string): number {
   return parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'latin1'), 10) / 1e6;
 }
@@ -50,7 +54,7 @@ export function timesSince(before: ThreadTimes, now: ThreadTimes): ThreadTime[] 
  */
 export function nodeThreadTimesOf(pids: readonly string[]): { mainMs: number; v8Ms: number } {
   const nodes = pids
-    .filter((pid) => basename(readlinkSync(`/proc/${pid}/exe`)) === 'node')
+    .filter((pid) => programOf(pid) === 'node')
     .map((pid) => [...threadTimesOf(pid).values()]);
   const sum = (threads: readonly ThreadTime[]): number =>
     nodes.length === 0 ? NaN : threads.reduce((total, { us }) => total + us / 1000, 0);

@@ -3,6 +3,7 @@
 
 import { readFileSync } from 'node:fs';
 import { prepareBeside } from './beside.ts';
+import type { NatsAccess, NatsClientName } from './nats-route.ts';
 import { summarise } from './report.ts';
 import { prepareLoad, type LoadOptions } from './workload.ts';
 
@@ -24,13 +25,18 @@ export type Work = Pick<LoadOptions, 'operation' | 'sizeBytes' | 'objects'> &
       'rangeBytes' | 'order' | 'connections' | 'isVersioned' | 'writesNewKeys' | 'keysPerRequest'
     >
   > & {
-    readonly usesNats?: boolean;
+    /** The client that sends the requests over NATS. Default: they use HTTP. */
+    readonly natsClient?: NatsClientName;
     /** A background load that runs during the measurement. */
-    readonly beside?: Pick<LoadOptions, 'operation' | 'sizeBytes' | 'objects' | 'connections'>;
+    readonly beside?: Pick<LoadOptions, 'operation' | 'sizeBytes' | 'objects' | 'connections'> & {
+      readonly natsClient?: NatsClientName;
+    };
   };
 
-export interface Store extends Pick<LoadOptions, 'ca' | 'identity' | 'natsClient'> {
+export interface Store extends Pick<LoadOptions, 'ca' | 'identity'> {
   readonly name: string;
+  /** Absent if the store cannot run loads over NATS. */
+  readonly nats?: NatsAccess | undefined;
   readonly endpoint: URL;
   /** Default: BUCKET. */
   readonly bucket?: string;

@@ -3,8 +3,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { Histogram } from './histogram.ts';
 import { LoadConnection, type Answer } from './connection.ts';
-import { sendOverNats, type ObjectRequest } from './nats-route.ts';
-import type { Store } from '../../../src/net/client/index.ts';
+import type { NatsRoute, ObjectRequest } from './nats-route.ts';
 import type { SigningIdentity } from '../../../src/auth/signer.ts';
 import { pathOf } from '../../../src/s3/remote-store-client.ts';
 import { signedHead } from './signer.ts';
@@ -20,7 +19,7 @@ export interface LoadOptions {
   /** Enables versioning on the bucket. */
   readonly isVersioned?: boolean;
   /** Sends the measured GETs and PUTs instead of the HTTP connections. */
-  readonly natsClient?: Store | undefined;
+  readonly natsRoute?: NatsRoute | undefined;
   /** `delete` stores its objects before each run, and ends the run early when it has deleted them all. */
   readonly operation: LoadOperation;
   readonly sizeBytes: number;
@@ -201,11 +200,11 @@ class LoadRun {
   }
 
   #send(connection: LoadConnection, { head, body, request }: Step): Promise<Answer> {
-    const { natsClient, operation, keysPerRequest } = this.#options;
+    const { natsRoute, operation, keysPerRequest } = this.#options;
     if (keysPerRequest !== undefined) return sendDeleteObjects(connection, head, body);
-    if (natsClient === undefined) return connection.request(head, body);
+    if (natsRoute === undefined) return connection.request(head, body);
     if (request === undefined) throw new Error(`this load of "${operation}" cannot use NATS`);
-    return sendOverNats(natsClient, request, body);
+    return natsRoute.send(request, body);
   }
 
   #record(sample: {

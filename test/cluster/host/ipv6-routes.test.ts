@@ -15,7 +15,7 @@ import { fetchText } from '../../../src/net/outbound/http.ts';
 import { hasAwsClients, runAws } from '../../support/aws-clients/pinned-clients.ts';
 import { findBrowser, openBrowser, signInAt } from '../../support/browser.ts';
 import * as nodes from '../../support/cluster.ts';
-import { buildGoProgram, canBuildGoPrograms } from '../../support/go-program.ts';
+import { buildGoProgram, canBuildGoPrograms } from '../../../scripts/test/go-program.ts';
 import { freePort } from '../../support/nats-server.ts';
 import { TestOidcProvider } from '../../support/oidc-provider.ts';
 import { until } from '../../support/until.ts';

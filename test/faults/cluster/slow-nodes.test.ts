@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { text } from 'node:stream/consumers';
 import { describe, expect, test } from '@jest/globals';
 import { NODE_POOL_THREADS } from '../../../src/tools/cli/local/local-cluster.ts';
-import { canBuildGoPrograms } from '../../support/go-program.ts';
+import { canBuildGoPrograms } from '../../../scripts/test/go-program.ts';
 import { Machines } from '../../support/machines.ts';
 import { isInstalled } from '../../support/outside-client.ts';
 

@@ -12,7 +12,7 @@
 // known length. After the file's content, a stream may `fail` or `stall`.
 
 import { describe } from '@jest/globals';
-import { canBuildGoPrograms } from '../go-program.ts';
+import { canBuildGoPrograms } from '../../../scripts/test/go-program.ts';
 import { startGoDriver } from './go-driver.ts';
 import { startTypeScriptDriver } from './typescript-driver.ts';
 

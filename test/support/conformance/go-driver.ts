@@ -6,7 +6,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { buildGoProgram } from '../go-program.ts';
+import { buildGoProgram } from '../../../scripts/test/go-program.ts';
 
 export async function startGoDriver(variables) {
   const directory = await mkdtemp(join(tmpdir(), 'predastore-go-driver-'));

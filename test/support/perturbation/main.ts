@@ -7,7 +7,7 @@ import { cpus, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { buildGoProgram } from '../go-program.ts';
+import { buildGoProgram } from '../../../scripts/test/go-program.ts';
 import { createNetwork } from '../growth/hosts.ts';
 import { Machines } from '../machines.ts';
 import { REQUESTS, clientsCompared } from './client-cases.ts';

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
-import { buildGoProgram, canBuildGoPrograms } from '../../go-program.ts';
+import { buildGoProgram, canBuildGoPrograms } from '../../../../scripts/test/go-program.ts';
 
 export interface VolumeCall {
   readonly kind: 'read' | 'write';

@@ -13,7 +13,7 @@ import { S3Error } from '../../../../../src/contracts/s3-errors.ts';
 import { deriveNkey } from '../../../../../src/net/bus/nkey.ts';
 import { connectStore } from '../../../../../src/net/client/index.ts';
 import { BusFixture, serve } from '../../../../support/bus-fixture.ts';
-import { buildGoProgram, canBuildGoPrograms } from '../../../../support/go-program.ts';
+import { buildGoProgram, canBuildGoPrograms } from '../../../../../scripts/test/go-program.ts';
 import { startNats } from '../../../../support/nats-server.ts';
 import { until } from '../../../../support/until.ts';
 
