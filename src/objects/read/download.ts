@@ -19,7 +19,7 @@ import {
 import { present } from '../../base/core/assert.ts';
 import { HeldBytes } from '../../base/core/held-bytes.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
-import type { ByteRange, OutgoingBody } from '../../base/core/body.ts';
+import type { BodyBytes, ByteRange, OutgoingBody } from '../../base/core/body.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { CELL_BYTES, RECLAIM_GRACE_MIN_MS, STREAM_PROGRESS_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { lagFree, type TimeoutClock, type Timer } from '../../base/platform/clock.ts';
@@ -146,10 +146,18 @@ interface Source {
   readonly readsAhead: boolean;
 }
 
+interface Loan {
+  window: HeldBytes | undefined;
+  nextPart: number;
+  /** Releases the reservation, which covers the last window until the reader has finished with it. */
+  readonly end: () => void;
+}
+
 class Download implements OutgoingBody {
   readonly lengthBytes: number;
-  readonly bytes: AsyncIterable<Uint8Array> = {
+  readonly bytes: BodyBytes = {
     [Symbol.asyncIterator]: () => ({ next: () => this.#next(), return: () => this.#return() }),
+    borrow: () => void (this.#loan ??= { window: undefined, nextPart: 0, end: this.retain() }),
   };
   readonly #parts: DownloadParts;
   readonly #clock: TimeoutClock;
@@ -159,6 +167,8 @@ class Download implements OutgoingBody {
   #position: number;
   /** The last two, which the reader may still be sending. */
   #windows: readonly HeldBytes[] = [];
+  /** Set if the reader of `bytes` borrows them. It then gets the parts of one window after another. */
+  #loan: Loan | undefined;
   #isReading = false;
   #isClosed = false;
   #isRetained = false;
@@ -303,7 +313,26 @@ class Download implements OutgoingBody {
     if (isReplaced) this.#tryReadAhead();
   }
 
-  async #next(): Promise<IteratorResult<Uint8Array>> {
+  #next(): Promise<IteratorResult<Uint8Array>> {
+    return this.#loan === undefined ? this.#nextCopy() : this.#nextLent(this.#loan);
+  }
+
+  async #nextLent(loan: Loan): Promise<IteratorResult<Uint8Array>> {
+    for (;;) {
+      const part = loan.window?.parts[loan.nextPart];
+      loan.nextPart += 1;
+      if (part !== undefined) return { done: false, value: part };
+      loan.window?.release();
+      if (this.#position === this.#end) return this.#return();
+      loan.window = await this.take(this.windowBytes()).catch((error: unknown) => {
+        loan.end();
+        throw error;
+      });
+      loan.nextPart = 0;
+    }
+  }
+
+  async #nextCopy(): Promise<IteratorResult<Uint8Array>> {
     if (this.#position === this.#end) return { done: true, value: undefined };
     // A cell is one copy. It is never released, and so belongs to the reader.
     const { parts } = await this.take(CELL_BYTES);
@@ -312,6 +341,7 @@ class Download implements OutgoingBody {
   }
 
   #return(): Promise<IteratorResult<Uint8Array>> {
+    this.#loan?.end();
     this.#close();
     return Promise.resolve({ done: true, value: undefined });
   }

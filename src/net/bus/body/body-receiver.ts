@@ -7,10 +7,12 @@
 //       quarter of the window is consumed, or shortly after its queue runs empty.
 //   R4. A reader that stops early (`return()`) stops the sender. While the reader waits, a disconnected
 //       sender is detected within seconds, and an idle one after BODY_IDLE_TIMEOUT_MS.
+//   R5. The pieces of a chunk are copied into one buffer, because the connection reuses their memory.
 
 import type { Msg, MsgHdrs } from '@nats-io/transport-node';
 
 import type { DigestClaim } from '../../../base/core/body.ts';
+import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import { BODY_IDLE_TIMEOUT_MS, STREAM_PROGRESS_TIMEOUT_MS } from '../../../base/core/limits.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
@@ -43,6 +45,8 @@ export interface ReceiverOptions {
   readonly shape: WindowShape;
   /** True for requests: the owner sends the final reply with `finish`. For replies the receiver sends it. */
   readonly ownerFinishes: boolean;
+  /** The reader uses each chunk only until it asks for the next one, or keeps it with `HeldBytes`. */
+  readonly isBorrowed?: boolean;
   readonly onReceived?: ((bytes: number) => void) | undefined;
   /** Called once, when nothing more will be received; with the reason when that is a failure. */
   readonly onClose: (failure: Error | undefined) => void;
@@ -60,7 +64,10 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
   readonly #link: ReceiverLink;
   /** A quarter of the window, so that the sender never stalls and acknowledgements are few. */
   readonly #ackEvery: number;
-  readonly #queue: ChunkPiece[] = [];
+  readonly #queue: Uint8Array[] = [];
+  /** The chunk whose pieces are arriving. */
+  #arriving: Buffer | undefined;
+  #arrivedBytes = 0;
   #waiting: WaitingReader | undefined;
   #failure: Error | undefined;
   #claims: readonly DigestClaim[] = [];
@@ -69,8 +76,8 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
   #receivedBytes = 0;
   #consumed = 0;
   #acked = 0;
-  /** The piece that the reader is processing. */
-  #lent: ChunkPiece | undefined;
+  /** The chunk that the reader is processing. */
+  #lent: Uint8Array | undefined;
   #ended = false;
   #ackTimer: Timer | undefined;
   /** The reader has stopped reading. */
@@ -105,8 +112,8 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
   next(): Promise<IteratorResult<Uint8Array>> {
     this.#consumeLent();
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
-    const piece = this.#queue.shift();
-    if (piece !== undefined) return Promise.resolve(this.#lend(piece));
+    const chunk = this.#queue.shift();
+    if (chunk !== undefined) return Promise.resolve(this.#lend(chunk));
     if (this.#ended || this.#stopped) return Promise.resolve(DONE);
     this.#quietSinceMs = this.#link.clock.monotonicMs();
     return new Promise((resolve, reject) => {
@@ -199,9 +206,19 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
   onPiece(piece: ChunkPiece): void {
     if (this.#failure !== undefined || this.#stopped) return;
     if (piece.isFirst && !this.#begin(piece)) return;
+    const chunk = this.#arriving;
+    // The first piece has come before this stream existed, and the link has refused it.
+    if (chunk === undefined) return;
+    chunk.set(piece.bytes, this.#arrivedBytes);
+    this.#arrivedBytes += piece.bytes.length;
+    if (!piece.isLast) {
+      this.#quietSinceMs = this.#link.clock.monotonicMs();
+      return;
+    }
+    this.#arriving = undefined;
     const waiting = this.#takeWaiting();
-    if (waiting === undefined) this.#queue.push(piece);
-    else waiting.resolve(this.#lend(piece));
+    if (waiting === undefined) this.#queue.push(chunk);
+    else waiting.resolve(this.#lend(chunk));
   }
 
   /** Validates a chunk when its first piece arrives. */
@@ -214,6 +231,11 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     this.#received += 1;
     this.#receivedBytes += piece.sizeBytes;
     this.#options.onReceived?.(piece.sizeBytes);
+    this.#arriving =
+      this.#options.isBorrowed === true
+        ? bodyBuffers.take(piece.sizeBytes)
+        : Buffer.allocUnsafe(piece.sizeBytes);
+    this.#arrivedBytes = 0;
     return true;
   }
 
@@ -221,7 +243,7 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     const { shape, lengthBytes, ack } = this.#options;
     const expected = this.#received + 1;
     if (this.#ended) return protocolError('a chunk after the end');
-    if (reply !== `${ack}.${expected}`) return lostChunk(expected);
+    if (reply !== `${ack}.${expected}` || this.#arriving !== undefined) return lostChunk(expected);
     if (this.#received - this.#acked >= shape.windowChunks) return protocolError('the window is overrun');
     if (sizeBytes === 0 || sizeBytes > shape.chunkBytes) {
       return protocolError(`chunk ${expected} has ${sizeBytes} bytes, allowed are 1 to ${shape.chunkBytes}`);
@@ -245,6 +267,7 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
   }
 
   #readEnd(text: string): Error | undefined {
+    if (this.#arriving !== undefined) return lostChunk(this.#received);
     const record = parseObject(text);
     if (record?.['chunks'] !== this.#received || record['bytes'] !== this.#receivedBytes) {
       const counted = `${this.#received} chunks, ${this.#receivedBytes} bytes`;
@@ -262,17 +285,17 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     }
   }
 
-  #lend(piece: ChunkPiece): IteratorResult<Uint8Array> {
-    this.#lent = piece;
+  #lend(chunk: Uint8Array): IteratorResult<Uint8Array> {
+    this.#lent = chunk;
     if (this.#ended && this.#queue.length === 0) this.#complete();
-    return { done: false, value: piece.bytes };
+    return { done: false, value: chunk };
   }
 
-  /** The reader asked for more, so the previous piece counts as consumed. */
+  /** The reader asked for more, so the previous chunk counts as consumed. */
   #consumeLent(): void {
-    const isChunkConsumed = this.#lent?.isLast === true;
+    if (this.#lent === undefined) return;
+    bodyBuffers.give(this.#lent);
     this.#lent = undefined;
-    if (!isChunkConsumed) return;
     this.#consumed += 1;
     if (this.#consumed - this.#acked >= this.#ackEvery) this.#acknowledge();
     else if (this.#queue.length === 0) this.#acknowledgeSoon();

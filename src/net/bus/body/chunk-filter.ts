@@ -11,6 +11,7 @@
 //   F2. Each byte of a chunk is delivered once, as it arrives, and before any later byte reaches the library.
 //   F3. The filter buffers at most one incomplete control line. An overlong or malformed line turns filtering
 //       off: the library receives that line and all that follows, and handles the error.
+//   F4. Only pieces are views of a read. The caller may reuse its memory for the next one.
 
 const NEWLINE = 0x0a;
 const LETTER_M = 0x4d;
@@ -26,6 +27,7 @@ export interface ChunkPiece {
   readonly reply: string;
   /** The size of the whole chunk. */
   readonly sizeBytes: number;
+  /** Valid only during the call that delivers the piece. */
   readonly bytes: Uint8Array;
   readonly isFirst: boolean;
   readonly isLast: boolean;
@@ -65,7 +67,7 @@ export class ChunkFilter {
     this.#options = options;
   }
 
-  /** Processes the bytes of one socket read. The chunk pieces that it delivers are views of `frame`. */
+  /** Processes the bytes of one socket read. */
   take(frame: Buffer): void {
     const bytes = this.#held === undefined ? frame : Buffer.concat([this.#held, frame]);
     this.#held = undefined;
@@ -74,12 +76,12 @@ export class ChunkFilter {
     while (at < bytes.length) {
       const end = this.#step(bytes, at);
       if (this.#isTaken) {
-        if (at > from) this.#options.pass(bytes.subarray(from, at));
+        if (at > from) this.#options.pass(Buffer.from(bytes.subarray(from, at)));
         from = end;
       }
       at = end;
     }
-    if (at > from) this.#options.pass(bytes.subarray(from, at));
+    if (at > from) this.#options.pass(Buffer.from(bytes.subarray(from, at)));
   }
 
   /** Parses from `at`, and returns the offset of the next step. */
@@ -132,7 +134,7 @@ export class ChunkFilter {
     if (bytes.length - at > LINE_BYTES_MAX) {
       this.#isBypassed = true;
     } else {
-      this.#held = bytes.subarray(at);
+      this.#held = Buffer.from(bytes.subarray(at));
       this.#isTaken = true;
     }
     return bytes.length;

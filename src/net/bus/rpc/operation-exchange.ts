@@ -89,6 +89,7 @@ export class OperationExchange {
   #context: CallContext;
   #accept: AcceptHeader = { v: PROTOCOL_VERSION };
   #receiver: BodyReceiver | undefined;
+  #isBodyBorrowed = false;
   #aborter: AbortController | undefined;
   #abortReason: Error | undefined;
   #keepAliveSentMs: number;
@@ -263,9 +264,12 @@ export class OperationExchange {
           throw validationError(`${HEADER.send} needs an inbox subject of this NATS system as ack`);
         return {
           lengthBytes: body.lengthBytes,
-          bytes: new LazyBytes(
-            () => this.#grant(body),
-            () => undefined,
+          bytes: Object.assign(
+            new LazyBytes(
+              () => this.#grant(body),
+              () => undefined,
+            ),
+            { borrow: () => void (this.#isBodyBorrowed = true) },
           ),
           announced: body.announced,
           claims: () => this.#receiver?.claims ?? [],
@@ -286,6 +290,7 @@ export class OperationExchange {
         lengthBytes: body.lengthBytes,
         shape,
         ownerFinishes: true,
+        isBorrowed: this.#isBodyBorrowed,
         onReceived: this.#counter?.received,
         onClose: (failure) => {
           release();
@@ -415,6 +420,8 @@ export class OperationExchange {
       const link = await this.#parts.bulk.get();
       window = link.offering.take(this.#context.accountId, link.shape);
       const options = { shape: window.shape, login: this.#login, isPaced: this.#accept.node === true, path };
+      // The sender copies each piece into a chunk before it reads the next one.
+      body.bytes.borrow?.({ isSlow: false });
       const checked = this.#accept.checksum === true && result !== '' ? withCrc32c(body) : undefined;
       sender = new BodySender(link, checked ?? body, 'receiver', options);
       const header: BodyHeader = {

@@ -22,7 +22,7 @@ afterAll(async () => nats.stop());
 beforeEach(() => {
   pieces = [];
   wire = new ChunkWire(BASE);
-  wire.onPiece = (piece) => pieces.push(piece);
+  wire.onPiece = (piece) => pieces.push({ ...piece, bytes: Buffer.from(piece.bytes) });
 });
 
 const bytesOf = (): Buffer => Buffer.concat(pieces.map(({ bytes }) => bytes));

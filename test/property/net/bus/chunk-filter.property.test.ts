@@ -47,13 +47,18 @@ function filtered(reads: readonly Buffer[]): { passed: Buffer; chunks: Buffer[] 
     pass: (bytes) => passed.push(bytes),
     piece: (piece) => {
       if (piece.isFirst) chunks.push([]);
-      chunks.at(-1)!.push(piece.bytes);
+      chunks.at(-1)!.push(Buffer.from(piece.bytes));
       expect(piece).toMatchObject({ subject: `${BASE}k`, reply: 'r.ack.7' });
       const have = chunks.at(-1)!.reduce((sum, { length }) => sum + length, 0);
       expect(piece.isLast).toBe(have === piece.sizeBytes);
     },
   });
-  for (const read of reads) filter.take(read);
+  for (const read of reads) {
+    // A bulk connection reads into the same memory again.
+    const memory = Buffer.from(read);
+    filter.take(memory);
+    memory.fill(0);
+  }
   return { passed: Buffer.concat(passed), chunks: chunks.map((pieces) => Buffer.concat(pieces)) };
 }
 

@@ -302,6 +302,53 @@ describe('transfers', () => {
     },
   );
 
+  test.each([
+    ['an object', {}, 0],
+    ['an encrypted range', { range: 'bytes=70001-', customerKey: { bytes: Buffer.alloc(32) } }, 70_001],
+  ])(
+    'a reader that borrows %s is within its reservation up to the last piece',
+    async (_, question, start) => {
+      const { clock, admission, bench, get } = await downloading({}, question);
+      const body = await get();
+      body.bytes.borrow({ isSlow: false });
+      const copies = [];
+      let isSlow = true;
+      for await (const piece of body.bytes) {
+        const copy = Buffer.from(piece);
+        if (isSlow) await clock.advance(4_000);
+        // The reader stays slow until it has lost its read-ahead, and has read a few cells on demand.
+        isSlow &&= copies.length < 12 || admission.reservedBytes > 112 * KIB;
+        if (isSlow && copies.length > 0) expect(bench.shards.openDownloads).toBe(0);
+        expect([copy.equals(piece), admission.reservedBytes >= piece.length]).toEqual([true, true]);
+        copies.push(copy);
+      }
+      expect([isSlow, Buffer.concat(copies).equals(BYTES.subarray(start))]).toEqual([false, true]);
+      await clock.advance(0);
+      expect([admission.reservedBytes, bench.shards.openDownloads]).toEqual([0, 0]);
+    },
+  );
+
+  test.each([
+    ['stops before its first read', (reader) => reader.return()],
+    ['stops within a window', (reader) => reader.next().then(() => reader.return())],
+    [
+      'meets an error',
+      async (reader, { clock, bench }) => {
+        await clock.advance(1_000);
+        for (const stored of bench.shards.stored.values()) stored.clear();
+        const failure = expect(reader.next()).rejects.toMatchObject({ code: expect.any(String) });
+        await clock.advance(60_000);
+        await failure;
+      },
+    ],
+  ])('a reader that borrows and %s returns its memory', async (_, read) => {
+    const parts = await downloading({});
+    const { bytes } = await parts.get();
+    bytes.borrow({ isSlow: false });
+    await read(bytes[Symbol.asyncIterator](), parts);
+    expect(parts.admission.reservedBytes).toBe(0);
+  });
+
   test('every admitted download finishes in a full budget, and the next one is refused', async () => {
     const { admission, get } = await downloading({ budgetBytes: MIB }, { range: 'bytes=0-999999' });
     const bodies = [];

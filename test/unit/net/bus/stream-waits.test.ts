@@ -173,6 +173,53 @@ describe('a receiver', () => {
     expect(await state(reading)).toBe('body-stalled');
   });
 
+  test('waits for a chunk whose pieces arrive over a slow link, and delivers it whole', async () => {
+    const receiver = receive();
+    const reading = receiver.next();
+    const bytes = Buffer.alloc(1);
+    for (const [at, letter] of [...'abc'].entries()) {
+      await clock.advance(20_000);
+      receiver.onTick(clock.monotonicMs());
+      bytes.write(letter);
+      receiver.onPiece({
+        subject: 'd',
+        reply: 'ack.1',
+        sizeBytes: 3,
+        bytes,
+        isFirst: at === 0,
+        isLast: at === 2,
+      });
+    }
+    expect(await reading).toEqual({ done: false, value: Buffer.from('abc') });
+  });
+
+  test('delivers nothing of a chunk whose last piece has not come before the end', async () => {
+    const receiver = receive();
+    const piece = { subject: 'd', reply: 'ack.1', sizeBytes: 3, bytes: Buffer.from('a') };
+    receiver.onPiece({ ...piece, isFirst: true, isLast: false });
+    receiver.onMessage({ ...message('', 'end'), data: Buffer.from('{"chunks":1,"bytes":3}') }, undefined);
+    expect(await state(receiver.next())).toBe('ServiceUnavailable');
+  });
+
+  test.each([true, false])('reuses a consumed chunk only if it was borrowed (%s)', async (isBorrowed) => {
+    const sizeBytes = 8192;
+    const shape = { ...SHAPE, chunkBytes: sizeBytes };
+    const options = { link, ack: 'ack', lengthBytes: 3 * sizeBytes, shape, ownerFinishes: true };
+    const receiver = new BodyReceiver({ ...options, isBorrowed, onClose() {} });
+    const arrive = (n: number): void =>
+      receiver.onMessage(
+        { reply: `ack.${n}`, data: Buffer.alloc(sizeBytes, n) } as unknown as Msg,
+        undefined,
+      );
+    arrive(1);
+    const { value: first } = await receiver.next();
+    arrive(2);
+    expect(first[0]).toBe(1);
+    await receiver.next();
+    arrive(3);
+    expect(first[0]).toBe(isBorrowed ? 3 : 1);
+  });
+
   test.each([true, false])('that stops ends a read that waits (finished by its owner: %s)', async (owner) => {
     const receiver = new BodyReceiver({
       link,
