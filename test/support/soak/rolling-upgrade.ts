@@ -15,6 +15,7 @@ import { field } from '../faults/inventory.ts';
 import { GRACE_S, Operator, SHORTEST_GRACES, WAIT_LIMIT_MS } from '../faults/operator.ts';
 import { SeededChance } from '../seeded-chance.ts';
 import { until } from '../until.ts';
+import { SecondSite } from './second-site.ts';
 import { superviseRun, tell, type RunReport } from './supervised-run.ts';
 
 const SILENCE_MS = 60_000;
@@ -35,6 +36,7 @@ const { values, positionals } = parseArgs({
     seed: { type: 'string', default: String(Date.now()) },
     light: { type: 'boolean', default: false },
     'one-way': { type: 'boolean', default: false },
+    'second-site': { type: 'boolean', default: false },
     'old-server': { type: 'string' },
     report: { type: 'string' },
   },
@@ -50,18 +52,25 @@ const { seed } = values;
 const chance = new SeededChance(seed);
 tell(`seed ${seed}`);
 const shape = { nodes: 3, dataShards: 2, parityShards: 1, transport: 'quic' } as const;
+const oldBuild = { entry, natsServer: values['old-server'] };
+const site = values['second-site']
+  ? await SecondSite.start({ ...oldBuild, chance: chance.fork('site') })
+  : undefined;
 const cluster = await FaultCluster.start({
   // The earlier release does not know the setting that turns it off.
   hasReadCache: true,
   ...shape,
-  entry,
-  natsServer: values['old-server'],
-  config: SHORTEST_GRACES,
+  ...oldBuild,
+  config: `${SHORTEST_GRACES}\n${site?.configuration ?? ''}`,
   chance: chance.fork('cluster'),
+}).catch(async (error: unknown) => {
+  await site?.cluster.close();
+  throw error;
 });
 const operator = new Operator(cluster, { pollMs: 2_000, tell });
 const wires = cluster.nodes.map((node) => cluster.wire(node, SILENCE_MS));
 const calls = new CallLog({ wires, patienceMs: PATIENCE_MS });
+const source = { cluster, calls };
 const load = values.light ? LIGHT_LOAD : USUAL_LOAD;
 /** Written by the old version only, and truncated out of the stream before the upgrade. */
 const archive = new ClientGroup({ name: 'archive', wires, load, chance: chance.fork('archive') });
@@ -71,11 +80,12 @@ let featureUses = 0;
 const isSameVersion =
   existsSync(versionsFile) && (await import(versionsFile)).CLUSTER_VERSION === CLUSTER_VERSION;
 
-await superviseRun(cluster, upgrade, values.report);
+await superviseRun(cluster, upgrade, values.report, site?.cluster);
 
 async function upgrade(): Promise<RunReport> {
   await archive.setUp();
   await clients.setUp();
+  await site?.setUp(source);
   const completeUpload = await beginUpload();
   const stages: readonly Stage[] = [
     ['the old version, stream truncated', truncate],
@@ -83,7 +93,7 @@ async function upgrade(): Promise<RunReport> {
       .shuffled(cluster.nodes)
       .map((node): Stage => [`node ${node} upgraded`, () => upgradeNodes([node])]),
     ['the new version, stream truncated', truncate],
-    ...(values['one-way'] ? [] : wayBack()),
+    ...(values['one-way'] ? siteUpgrade() : wayBack()),
     ...(isSameVersion ? [] : [['finalized', finalize] as const]),
   ];
   const problems: string[] = [];
@@ -94,17 +104,25 @@ async function upgrade(): Promise<RunReport> {
     if (problems.length > 0) break;
   }
   if (problems.length === 0) problems.push(...(await completeUpload()));
-  return { seed, ...ClientGroup.countsOf([archive, clients]), problems };
+  return { seed, ...ClientGroup.countsOf([archive, clients]), replicatedVersions: site?.versions, problems };
 }
 
 /** Resolves with the violations that the check after the work finds. */
 async function underLoad(work: () => Promise<void>): Promise<readonly string[]> {
   clients.start();
+  const writing = new AbortController();
+  const replicated = site?.write(source, writing.signal);
   await work();
   if (!values['one-way']) await useFeatures();
   await pause(STAGE_MS);
-  await clients.stop();
-  return [...(await archive.check()), ...(await clients.check())];
+  writing.abort();
+  await Promise.all([clients.stop(), replicated]);
+  return [...(await archive.check()), ...(await clients.check()), ...((await site?.check(source)) ?? [])];
+}
+
+/** Between the rollback and the second upgrade, it lets each release send to each release. */
+function siteUpgrade(): readonly Stage[] {
+  return site === undefined ? [] : [['the second site upgraded', () => site.upgrade()]];
 }
 
 function wayBack(): readonly Stage[] {
@@ -124,6 +142,7 @@ function wayBack(): readonly Stage[] {
   return [
     [`node ${first} rolled back`, rollBackFirst],
     ['all nodes rolled back, stream truncated', rollBackOthers],
+    ...siteUpgrade(),
     ['all nodes upgraded again', () => upgradeNodes(chance.shuffled(cluster.nodes))],
   ];
 }

@@ -21,9 +21,11 @@ export async function superviseRun(
   cluster: FaultCluster,
   run: () => Promise<RunReport>,
   reportFile?: string,
+  secondSite?: FaultCluster,
 ): Promise<never> {
   const { directory } = cluster.cluster;
   tell(`logs and data are in ${directory}`);
+  if (secondSite !== undefined) tell(`those of the second site are in ${secondSite.cluster.directory}`);
   // The nodes are detached processes and would outlive this one.
   const interrupted = new Promise<undefined>((resolve) => {
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => resolve(undefined));
@@ -33,7 +35,7 @@ export async function superviseRun(
     problems: [inspect(error)],
   }));
   const hasPassed = report?.problems.length === 0;
-  await (hasPassed ? cluster.close() : cluster.halt());
+  for (const site of [cluster, secondSite]) await (hasPassed ? site?.close() : site?.halt());
   if (report === undefined) {
     tell(`INTERRUPTED: logs and data are kept in ${directory}`);
     process.exit(EXIT_INTERRUPTED);
