@@ -9,8 +9,9 @@ import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { allowsAccount, webhookArn, WEBHOOKS_MAX, type WebhookRecord } from '../../contracts/webhooks.ts';
 import { sumOf } from '../../base/core/amounts.ts';
-import { messageOf } from '../../base/core/errors.ts';
+import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import { withStartupRetry } from '../../base/platform/startup-retry.ts';
 import type { DeletionGate } from '../../objects/deletion-gate.ts';
 import {
   BACKLOG_STREAM,
@@ -31,6 +32,8 @@ type Report = ReplyOf<'AdminListWebhooks'>['webhooks'][number];
 /** Longer than a failover of the dispatcher. */
 const DISCARD_TIMEOUT_MS = 30_000;
 const DISCARD_POLL_MS = 200;
+/** Longer than an election. */
+const NEW_STREAM_TIMEOUT_MS = 10_000;
 
 export interface WebhookAdminParts extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly table: WebhookTable;
@@ -240,7 +243,14 @@ export class WebhookAdmin {
   async #createBacklog(): Promise<void> {
     const { backlog } = this.#parts;
     try {
-      await backlog.ensure();
+      // A stream that another request has just created is not reported until it has elected its leader.
+      const options = { ...this.#parts, retryTimeoutMs: NEW_STREAM_TIMEOUT_MS };
+      await withStartupRetry(
+        options,
+        'adding a webhook',
+        () => backlog.ensure(),
+        (error) => (errorCodeOf(error) === 'metadata-unavailable' ? 'temporary' : 'permanent'),
+      );
     } catch (error) {
       const remedy = 'With external NATS servers, grant the permissions that `predastore nats-users` prints.';
       const message = `The stream ${BACKLOG_STREAM} cannot be created (${messageOf(error)}). ${remedy}`;

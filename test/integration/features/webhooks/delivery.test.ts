@@ -1,7 +1,8 @@
 // Events travel from the metadata stream through the backlog to real HTTP endpoints. The concurrent tests
 // share one publisher and one dispatcher, so each also shows that the faults of the others do not affect it.
 
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { PredastoreError } from '../../../../src/base/core/errors.ts';
 
 import { SecretCipher } from '../../../../src/auth/secret-cipher.ts';
 import { StreamAdmin } from '../../../../src/net/bus/jetstream/stream-admin.ts';
@@ -159,6 +160,17 @@ afterAll(async () => {
   await Promise.all(receivers.map((receiver) => receiver.stop()));
   await planes.closeAll();
   await nats.stop();
+});
+
+test('a webhook is added although its stream is electing a leader, as it does just after its creation', async () => {
+  const electing = new PredastoreError('metadata-unavailable', 'the stream has no leader just now');
+  const ensure = jest.spyOn(parts.backlog, 'ensure').mockRejectedValueOnce(electing);
+  const settings = { url: 'http://127.0.0.1:9/', accounts: [ALICE] };
+  await expect(admin.add({ name: 'during-election', ...settings })).resolves.toMatchObject(settings);
+  ensure.mockRejectedValueOnce(new Error('permissions violation'));
+  await expect(admin.add({ name: 'refused', ...settings })).rejects.toThrow('grant the permissions');
+  ensure.mockRestore();
+  await admin.remove({ name: 'during-election' });
 });
 
 test('until a webhook is registered there is neither a stream nor a lease', () => {
