@@ -140,7 +140,9 @@ export const OTHER_SYSTEMS: Readonly<Record<string, Row>> = {
       yield 'saved';
       await here.run(`webhook remove ${Bucket}`);
       yield 'went back';
-      if (!(await here.attempt('webhook list')).stdout.includes(Bucket)) return 'safe';
+      // The text of the list also names a bucket whose webhook is gone.
+      const { webhooks } = JSON.parse((await here.attempt('webhook list --json')).stdout);
+      if (!webhooks.some(({ name }) => name === Bucket)) return 'safe';
       await here.put(Bucket, 'private');
       await sleep(SILENCE_MS);
       if (isSent()) return 'it sends before the acceptance';
