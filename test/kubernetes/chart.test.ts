@@ -6,6 +6,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { systemClock } from '../../src/base/platform/clock.ts';
+import { systemFiles } from '../../src/base/platform/files.ts';
+import { storeIdAt } from '../../src/storage/disks/disk-probe.ts';
 import { documentedCommands } from '../support/documented-commands.ts';
 import {
   MACHINE_ADDRESS,
@@ -440,10 +442,14 @@ scenario('the Helm chart (needs `make test-kubernetes`)', () => {
   });
 
   step('a pod with a lost volume returns with its other disk', async () => {
-    const [, { shards }] = (await disksOf(2)) as [unknown, { shards: number }];
+    // The disk's count of shards proves nothing: it gives up those few that repair has rebuilt before it.
+    const storeId = async () => storeIdAt(systemFiles, await directoryOfClaim('disk-big-predastore-2'));
+    const before = await storeId();
+    expect(before).toBeDefined();
     await shell(commands('Replace a lost volume', 1)[0]!.replaceAll('predastore-1', 'predastore-2'));
     expect(await untilCaughtUp(0)).toContain('Healthy: the cluster tolerates 1 node failure');
-    expect((await disksOf(2))[1]!.shards).toBeGreaterThanOrEqual(shards);
+    expect(await disksOf(2)).toMatchObject([{ state: 'active' }, { path: '/mnt/big', state: 'active' }]);
+    expect([await storeId(), await changedObjects()]).toEqual([before, []]);
   });
 
   step(
