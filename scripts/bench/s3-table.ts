@@ -5,7 +5,8 @@
 //     [--ca FILE] [--one-at-a-time] [--wait 'NAME=COMMAND']… [--nats NAME] [--no-versioning NAME] [--raw FILE]
 //     [--nodes 3] [--cpu-limit 1.1] NAME=ENDPOINT[,PID…]|NAME=CHECKOUT …
 //
-// For a built checkout, the script runs a cluster of --nodes nodes in TMPDIR, with TLS on NATS.
+// For a built checkout, the script runs a cluster of --nodes nodes in TMPDIR, with TLS on NATS. It
+// deletes what each round has stored there, and lets no reclaim overlap a later row.
 // --cpu-limit fails the run if a row costs the first store more than that multiple of the second's CPU time.
 // The first store is compared with the others. The pids are those of a store's server processes: the script
 // reads their CPU time and memory, and with --one-at-a-time it pauses them while it measures another store.
@@ -57,8 +58,8 @@ function onAllRoutes(name: string, work: Work): Record<string, Work> {
 }
 
 /** A guest's reads over HTTPS and over NATS, while another client moves large objects over NATS. */
-function besideNats(name: string, { operation, sizeBytes, objects }: Work): Record<string, Work> {
-  const beside = { operation, sizeBytes, objects, connections: 16, natsClient: 'typescript' } as const;
+function besideNats(name: string, work: Work): Record<string, Work> {
+  const beside = { ...work, connections: 16, natsClient: 'typescript' } as const;
   return {
     [`4 KiB beside ${name}`]: { ...BLOCKS, beside },
     [`NATS, 4 KiB beside ${name}`]: { ...BLOCKS, natsClient: 'typescript', beside },
@@ -92,7 +93,7 @@ const ROWS: Readonly<Record<string, Work>> = {
   'PUT 4 KiB, versioned': { ...SMALL_PUTS, isVersioned: true },
   'NATS, PUT 4 KiB': { ...SMALL_PUTS, natsClient: 'typescript' },
   DELETE: { ...DELETES, objects: 1500 },
-  'DeleteObjects, per key, alone': { ...DELETES, keysPerRequest: 1000, connections: 1 },
+  'DeleteObjects, per key, alone': { ...DELETES, objects: 6000, keysPerRequest: 1000, connections: 1 },
   '64 KiB beside small PUTs': { ...GUEST, beside: { ...SMALL_PUTS, connections: 1 } },
   'PUT 1 MiB': { ...SMALL_PUTS, sizeBytes: MIB },
   'PUT 4 MiB, alone': { ...LARGE_PUTS, connections: 1 },
@@ -191,6 +192,10 @@ function supports({ name, hasNats }: MeasuredStore, [, { natsClient, beside, isV
   return (!usesNats || hasNats) && (isVersioned !== true || name !== values['no-versioning']);
 }
 
+function leavesGarbage([, { operation, writesNewKeys }]: Row): boolean {
+  return operation === 'delete' || (operation === 'put' && writesNewKeys !== true);
+}
+
 /**
  * The stores take turns in each row, because the speed of a shared machine changes within a round. A store
  * that fails leaves the round.
@@ -215,13 +220,19 @@ async function measureInTurns(
       chosen.filter((row) => supports(store, row)),
     ),
   );
-  for (const row of chosen)
+  for (const row of chosen) {
     await forEachStore(async (store) => {
       if (!supports(store, row)) return;
       const measurement = await store.measureRow(round, row);
       measurements.push(measurement);
       if (values.raw !== undefined) appendFileSync(values.raw, `${JSON.stringify(measurement)}\n`);
     });
+    if (!leavesGarbage(row) && row !== chosen.at(-1)) continue;
+    // The stores wait for their reclaim grace at the same time.
+    const cleaning = new Map([...remaining].map((store) => [store, store.cleanUp()]));
+    await Promise.allSettled(cleaning.values());
+    await forEachStore(async (store) => cleaning.get(store));
+  }
 }
 
 async function measureRound(round: number, chosen: readonly Row[]): Promise<void> {

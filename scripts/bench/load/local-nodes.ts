@@ -13,6 +13,7 @@ import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { PROJECT_DIRECTORY } from '../../../src/base/platform/version.ts';
 import { present } from '../../../src/base/core/assert.ts';
+import { RECLAIM_GRACE_MIN_MS } from '../../../src/base/core/limits.ts';
 import { runningProcess, signalProcess } from '../../../src/storage/data-directory/process-record.ts';
 import type { NatsAccess } from './nats-route.ts';
 import type { Store } from './turns.ts';
@@ -23,6 +24,8 @@ export const IDENTITY = {
   region: 'ap-southeast-2',
 };
 export const ACCOUNT = '111111111111';
+
+const CHECKOUT_SETTINGS = `[nats]\ntls = true\n[reclaim]\ngrace_seconds = ${RECLAIM_GRACE_MIN_MS / 1000}`;
 
 async function nodeEnvironment(): Promise<NodeJS.ProcessEnv> {
   const cacheDirectory = join(PROJECT_DIRECTORY, '.cache');
@@ -72,7 +75,7 @@ export async function startCheckout(
   hosts: readonly string[],
 ): Promise<Omit<Store, 'name'>> {
   const parent = await mkdtemp(join(tmpdir(), 'predastore-bench-'));
-  const cluster = await clusterIn(join(parent, 'cluster'), hosts, '[nats]\ntls = true');
+  const cluster = await clusterIn(join(parent, 'cluster'), hosts, CHECKOUT_SETTINGS);
   const env = { ...(await nodeEnvironment()), PREDA_DIR: cluster.directory };
   const predastore = (...args: string[]): string =>
     execFileSync(join(checkout, 'bin/predastore'), [...args, cluster.config.file], {
@@ -101,5 +104,6 @@ export async function startCheckout(
     ca: await readFile(cluster.certificates.caFile),
     identity: IDENTITY,
     nats: { checkout, environment },
+    isOwn: true,
   };
 }

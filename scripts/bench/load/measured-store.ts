@@ -11,6 +11,7 @@ import { promisify } from 'node:util';
 import { present } from '../../../src/base/core/assert.ts';
 import { signalProcess } from '../../../src/storage/data-directory/process-record.ts';
 import { prepareBeside } from './beside.ts';
+import { deleteNewObjects } from './clean-up.ts';
 import { openNatsRoute, type NatsClientName, type NatsRoute } from './nats-route.ts';
 import { summarise } from './report.ts';
 import { nodeThreadTimesOf, programOf, threadMsOf } from './thread-times.ts';
@@ -25,6 +26,7 @@ const CYCLE_CACHE_FACTOR = 1.25;
 /** A load that has not ended this long after its time has hung. */
 const OVERTIME_MS = 30_000;
 const SETTLE_MAX_MS = 40_000;
+const RECLAIM_MAX_MS = 180_000;
 const QUIET_MS = 400;
 /** A store has settled when it uses less than this share of a core. */
 const QUIET_CPU_SHARE = 0.2;
@@ -103,7 +105,20 @@ export class MeasuredStore {
     if (round > 0) return;
     for (const [, work] of rows) await this.#loadOf(work);
     if ((await this.#metrics()).includes('predastore_')) await this.#warmUp(rows);
+    await this.cleanUp();
     await this.#settle();
+  }
+
+  /** Deletes the objects with new keys, and waits until the shards of all that was deleted are reclaimed. */
+  async cleanUp(): Promise<void> {
+    const { isOwn, nats } = this.#store;
+    if (isOwn !== true) return;
+    await deleteNewObjects(present(nats, 'access to NATS'));
+    const endMs = performance.now() + RECLAIM_MAX_MS;
+    do {
+      if (performance.now() > endMs) throw new Error('the store does not reclaim the deleted objects');
+      await sleep(QUIET_MS);
+    } while (!/^predastore_metadata_reclaim_queue 0$/m.test(await this.#metrics()));
   }
 
   async measureRow(round: number, [row, work]: Row): Promise<Measurement> {

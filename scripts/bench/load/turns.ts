@@ -38,6 +38,8 @@ export interface Store extends Pick<LoadOptions, 'ca' | 'identity'> {
   /** Absent if the store cannot run loads over NATS. */
   readonly nats?: NatsAccess | undefined;
   readonly endpoint: URL;
+  /** Set if the benchmark has started the store, which then reclaims space within seconds. */
+  readonly isOwn?: boolean;
   /** Default: BUCKET. */
   readonly bucket?: string;
   /** The pids of the server processes. */

@@ -85,11 +85,15 @@ export type Load = (
   changes?: Partial<Pick<LoadOptions, 'connections' | 'durationMs' | 'onBegin' | 'onEnd'>>,
 ) => Promise<LoadResult>;
 
-const newPrefix = (): string => `load-${randomBytes(3).toString('hex')}/`;
+/** The keys that are written once, and never read, begin with this. */
+export const NEW_KEYS = 'load-new-';
+
+const newPrefix = ({ writesNewKeys }: LoadOptions): string =>
+  `${writesNewKeys === true ? NEW_KEYS : 'load-'}${randomBytes(3).toString('hex')}/`;
 
 /** Stores the objects that the load reads. */
 export async function prepareLoad(options: LoadOptions): Promise<Load> {
-  let prefix = newPrefix();
+  let prefix = newPrefix(options);
   const first = new LoadRun(options, prefix);
   await first.putBucket([], Buffer.alloc(0));
   if (options.isVersioned === true) await first.putBucket([['versioning', '']], VERSIONING);
@@ -102,7 +106,7 @@ export async function prepareLoad(options: LoadOptions): Promise<Load> {
     order === 'random' ? undefined : new UnreadRanges(options, order);
   let unread = newRanges();
   return async (warmUpMs, changes) => {
-    if (deletes || options.writesNewKeys === true) prefix = newPrefix();
+    if (deletes || options.writesNewKeys === true) prefix = newPrefix(options);
     if (deletes || unread?.needsNewObjects === true) {
       await new LoadRun(options, prefix).prepare();
       unread = newRanges();
