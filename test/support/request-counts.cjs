@@ -6,6 +6,7 @@
 //   callbacks   that the event loop runs: I/O, timers, immediates and events of the native core
 //   coreCalls   of functions of the native core
 //   copiedKib   by `set`, `copy` and `concat`, by Node's HTTP parser for a reader, and by calls into the core
+//   newKib      of new buffers, from `allocUnsafe`, `from` and the reads of sockets
 //   reports     Raft monitoring reports (RAFTZ) that the node requests from NATS
 
 const { createHook, executionAsyncResource } = require('node:async_hooks');
@@ -24,7 +25,7 @@ const FILLING_FUNCTIONS = new Set(['quicTake', 'readCached']);
 /** WRITE and WRITE_AND_NOTIFY of `QuicOrder` in src/base/native/addon.ts. */
 const COPYING_ORDERS = new Set([4, 5]);
 
-const counts = { promises: 0, callbacks: 0, coreCalls: 0, copiedKib: 0, reports: 0 };
+const counts = { promises: 0, callbacks: 0, coreCalls: 0, copiedKib: 0, newKib: 0, reports: 0 };
 
 /** Passes the arguments and the result of each call of a method to `observer`. */
 function observe(owner, name, observer) {
@@ -77,12 +78,21 @@ function countCopies() {
   observe(IncomingMessage.prototype, 'push', ([chunk]) => countCopy(chunk?.length));
 }
 
+function countNewBuffers() {
+  const count = (bytes = 0) => (counts.newKib += bytes / 1024);
+  for (const name of ['allocUnsafe', 'allocUnsafeSlow']) observe(Buffer, name, ([bytes]) => count(bytes));
+  observe(Buffer, 'from', ([source]) => count(ArrayBuffer.isView(source) ? source.byteLength : 0));
+  observe(Socket.prototype, 'push', ([chunk]) => count(chunk?.length));
+}
+
 if (isMainThread) {
   promiseHooks.onInit(() => (counts.promises += 1));
   countCoreCalls();
   countCopies();
+  countNewBuffers();
   observe(Socket.prototype, 'write', ([data]) => {
-    counts.reports += Buffer.from(data).toString('latin1').match(REPORT_REQUEST)?.length ?? 0;
+    const bytes = typeof data === 'string' ? data : Buffer.from(data.buffer, data.byteOffset, data.length);
+    counts.reports += bytes.toString('latin1').match(REPORT_REQUEST)?.length ?? 0;
   });
   const callbacks = callbackCounter();
   serve(String(process.pid), () => counts);

@@ -26,10 +26,11 @@ import {
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { nativeCore } from '../../../src/base/native/addon.ts';
-import { TestCluster } from '../../support/cluster.ts';
+import { createClient, storeOver, type Store } from '../../../src/net/client/index.ts';
+import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 
-const NAMES = ['promises', 'callbacks', 'coreCalls', 'copiedKib', 'reports'] as const;
+const NAMES = ['promises', 'callbacks', 'coreCalls', 'copiedKib', 'newKib', 'reports'] as const;
 type Counts = Readonly<Record<(typeof NAMES)[number], number>>;
 
 const BUDGETS = {
@@ -39,6 +40,8 @@ const BUDGETS = {
   deletion: { promises: 165 },
   largeGet: { promises: 950, callbacks: 280, coreCalls: 90, copiedKib: 16_600 },
   largePut: { promises: 2600, callbacks: 600, coreCalls: 140, copiedKib: 4000 },
+  largeNatsGet: { copiedKib: 6000, newKib: 1000 },
+  largeNatsPut: { copiedKib: 6000, newKib: 1000 },
 } satisfies Record<string, Partial<Counts>>;
 
 const NODES = [1, 2, 3];
@@ -203,5 +206,37 @@ withCore(
       client.send(new PutObjectCommand({ Bucket: 'usual', Key: `large/${written++}`, Body: LARGE_BODY })),
     );
   },
+  3 * TRYING_MS,
+);
+
+async function overNats(use: (store: Store) => Promise<void>): Promise<void> {
+  const bus = await cluster.nodeBus();
+  const store = storeOver(createClient({ bus }), { accountId: TEST_CREDENTIALS.accountId });
+  await use(store).finally(() => store.close().then(() => bus.close()));
+}
+
+withCore(
+  'a GET of 4 MiB over NATS',
+  () =>
+    overNats(async (store) => {
+      const object = { Bucket: 'usual', Key: 'image-over-nats' };
+      await store.putObject({ ...object, Body: LARGE_BODY });
+      await expectWithinBudget('largeNatsGet', async () => {
+        const { Body } = await store.getObject(object);
+        expect(LARGE_BODY.equals(await Body.bytes())).toBe(true);
+      });
+    }),
+  3 * TRYING_MS,
+);
+
+withCore(
+  'a PUT of 4 MiB over NATS',
+  () =>
+    overNats(async (store) => {
+      let written = 0;
+      await expectWithinBudget('largeNatsPut', () =>
+        store.putObject({ Bucket: 'usual', Key: `large-over-nats/${written++}`, Body: LARGE_BODY }),
+      );
+    }),
   3 * TRYING_MS,
 );
