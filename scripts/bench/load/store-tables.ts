@@ -52,11 +52,12 @@ const TABLES: Readonly<Record<string, Cell>> = {
     const share = usual(own, 'v8Share');
     return Number.isNaN(share) ? '-' : `${(100 * share).toFixed(1)} %`;
   },
-  'CPU of each nats-server, ms; servers that a body crosses': (own, _first, { natsClient }) => {
+  'CPU of each nats-server, ms; servers that a body crosses': (own, _first, { natsClient, beside }) => {
     const servers = (own[0]?.natsServersMs ?? []).map((_, at) =>
       median(own.map(({ natsServersMs }) => natsServersMs[at] ?? NaN)).toFixed(2),
     );
-    const hops = natsClient === undefined ? '' : `; ${usual(own, 'natsHops').toFixed(1)}`;
+    const hops =
+      natsClient === undefined || beside !== undefined ? '' : `; ${usual(own, 'natsHops').toFixed(1)}`;
     return servers.length === 0 ? '-' : `${servers.join(', ')}${hops}`;
   },
   'CPU of the client, ms': (own, first) =>
