@@ -23,6 +23,8 @@ interface DiskFault {
   readonly refusesUploads?: true;
 }
 
+/** After many errors, a node with several disks tries one again only this late (docs/reference/disk-states.md). */
+const DISK_RETRY_MS = 300_000;
 const RESTART = 'restarting nats-server';
 const WAITING = 'is restarted once its disk takes writes';
 
@@ -93,6 +95,10 @@ async function diskFails(site: Deployment, verdict, fault: DiskFault, isLeader: 
   await fault.end(disk, victim);
   site.noteLoss(victim, { isLasting: false });
   await until(async () => (await readinessOf(victim)) === 200, WAIT_MS);
+  await until(async () => {
+    const report = await entry.json<{ nodes: { status }[] }>('status');
+    return report.nodes.every(({ status }) => status.disks.every(({ state }) => state === 'active'));
+  }, DISK_RETRY_MS + WAIT_MS);
   const after = await site.health((health) => health.state === 'healthy', entry);
   expect(after.failures_tolerated).toBe(verdict.failures_tolerated);
   const stopped = others.slice(0, after.failures_tolerated);
