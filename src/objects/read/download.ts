@@ -148,7 +148,8 @@ interface Source {
 
 interface Loan {
   window: HeldBytes | undefined;
-  nextPart: number;
+  /** The rest of the window in reverse order, as pieces of at most a cell. */
+  unread: Uint8Array[];
   /** Releases the reservation, which covers the last window until the reader has finished with it. */
   readonly end: () => void;
 }
@@ -157,7 +158,7 @@ class Download implements OutgoingBody {
   readonly lengthBytes: number;
   readonly bytes: BodyBytes = {
     [Symbol.asyncIterator]: () => ({ next: () => this.#next(), return: () => this.#return() }),
-    borrow: () => void (this.#loan ??= { window: undefined, nextPart: 0, end: this.retain() }),
+    borrow: () => void (this.#loan ??= { window: undefined, unread: [], end: this.retain() }),
   };
   readonly #parts: DownloadParts;
   readonly #clock: TimeoutClock;
@@ -318,18 +319,19 @@ class Download implements OutgoingBody {
   }
 
   async #nextLent(loan: Loan): Promise<IteratorResult<Uint8Array>> {
-    for (;;) {
-      const part = loan.window?.parts[loan.nextPart];
-      loan.nextPart += 1;
-      if (part !== undefined) return { done: false, value: part };
+    if (loan.unread.length === 0) {
       loan.window?.release();
       if (this.#position === this.#end) return this.#return();
       loan.window = await this.take(this.windowBytes()).catch((error: unknown) => {
         loan.end();
         throw error;
       });
-      loan.nextPart = 0;
+      loan.unread = loan.window.parts.flatMap(cellsOf).reverse();
     }
+    // A slow reader may need longer for a window than an abandoned download lasts.
+    this.#takenMs = this.#clock.monotonicMs();
+    this.#pin?.renew();
+    return { done: false, value: present(loan.unread.pop(), 'a piece of the window') };
   }
 
   async #nextCopy(): Promise<IteratorResult<Uint8Array>> {
@@ -366,4 +368,10 @@ class Download implements OutgoingBody {
 
 function cellEndAfter(position: number): number {
   return (Math.floor(position / CELL_BYTES) + 1) * CELL_BYTES;
+}
+
+function cellsOf(bytes: Uint8Array): Uint8Array[] {
+  const cells: Uint8Array[] = [];
+  for (let at = 0; at < bytes.length; at += CELL_BYTES) cells.push(bytes.subarray(at, at + CELL_BYTES));
+  return cells;
 }

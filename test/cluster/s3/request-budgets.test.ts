@@ -67,6 +67,7 @@ beforeAll(async () => {
     dataShards: 2,
     parityShards: 1,
     s3: 'read_cache_mib = 2',
+    config: '[nats]\ntls = true',
     environment: { NODE_OPTIONS: `--require "${counter}"`, COUNTS_DIRECTORY: directory },
   });
   clients = NODES.map((node) => cluster.s3(node, 6));

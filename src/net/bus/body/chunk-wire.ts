@@ -11,9 +11,9 @@
 //       `send` then returns false and chunks arrive through the subscription, which is slower but equivalent.
 //   W3. A sent chunk returns to `bodyBuffers` when the socket has written it. An ack would not do:
 //       a peer that sends one early would receive the bytes of the buffer's next user.
+//   W4. The next read reuses the memory of the last, so no listener of the socket may keep its bytes.
 
-import { once } from 'node:events';
-import { createConnection, type OnReadOpts, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { checkServerIdentity, type PeerCertificate, type TLSSocket, type TlsOptions } from 'node:tls';
 
 import {
@@ -29,6 +29,7 @@ import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import { STREAM_CHUNK_BYTES_MAX } from '../../../base/core/limits.ts';
 import { systemClock, within, type TimeoutClock } from '../../../base/platform/clock.ts';
+import { useSharedReadBuffer } from '../../../base/platform/shared-read-buffer.ts';
 import { trustedAuthorities, trustedContext } from '../../../base/platform/trusted-authorities.ts';
 import { clientCertificate } from '../client-certificate.ts';
 import type { FloodGuard } from '../logins/floods.ts';
@@ -39,9 +40,6 @@ import { ChunkFilter, type ChunkPiece } from './chunk-filter.ts';
 import { joinHostPort } from '../../../base/core/host-port.ts';
 
 const LINE_END = Buffer.from('\r\n');
-/** All bulk connections read into this. A new buffer for each TLS record costs more than decrypting it. */
-let readBuffer: Buffer | undefined;
-const READ_BUFFER_BYTES = 256 * 1024;
 const PING = `NATS/1.0\r\n${HEADER.stream}: ping\r\n\r\n`;
 
 /** One for each bulk connection; it outlives the sockets of that connection. */
@@ -104,6 +102,7 @@ export class ChunkWire {
     this.#socket = socket;
     this.#isCorked = false;
     socket.on('data', (frame: Buffer) => filter.take(frame));
+    useSharedReadBuffer(socket);
   }
 }
 
@@ -149,7 +148,6 @@ class WiredTransport extends NodeTransport {
   #info: ServerInfo | undefined;
   #pacer: ReadPacer | undefined;
 
-  #isAttached = false;
   #greeted: () => void = () => undefined;
 
   override async connect(
@@ -178,27 +176,6 @@ class WiredTransport extends NodeTransport {
     current.address = address;
   }
 
-  override async dial(server: Parameters<NodeTransport['dial']>[0]): Promise<Socket> {
-    const reading = this.#readOptions();
-    if (reading.onread === undefined) return super.dial(server);
-    const socket = createConnection({ host: server.hostname, port: server.port, noDelay: true, ...reading });
-    await once(socket, 'connect');
-    return socket;
-  }
-
-  /** Only the chunk wire gets views of the shared buffer. The library keeps the greeting that it reads. */
-  #readOptions(): { readonly onread?: OnReadOpts } {
-    if ((this.options as WiredOptions).chunkWire === undefined) return {};
-    const buffer = (readBuffer ??= Buffer.allocUnsafeSlow(READ_BUFFER_BYTES));
-    const callback = (lengthBytes: number): boolean => {
-      const bytes = buffer.subarray(0, lengthBytes);
-      if (this.#isAttached) this.socket.emit('data', bytes);
-      else this.socket.push(Buffer.from(bytes));
-      return true;
-    };
-    return { onread: { buffer, callback } };
-  }
-
   override async peekInfo(): Promise<ServerInfo> {
     this.#info = await super.peekInfo();
     this.#greeted();
@@ -216,16 +193,11 @@ class WiredTransport extends NodeTransport {
     return super.startTLS();
   }
 
-  /** The library adds the result to the options of each TLS socket. */
-  override async loadClientCerts(): Promise<TlsOptions> {
-    return { ...(await this.#loadCertificates()), ...this.#readOptions() };
-  }
-
   /**
    * Without a configured CA, the machine's CAs are trusted. They are read for every connection, because they
    * change.
    */
-  async #loadCertificates(): Promise<TlsOptions> {
+  override async loadClientCerts(): Promise<TlsOptions> {
     const { certFile, keyFile, ...others } = this.options.tls ?? {};
     if (certFile !== undefined && keyFile !== undefined) {
       const { cert, key } = await clientCertificate({ certFile, keyFile });
@@ -251,7 +223,6 @@ class WiredTransport extends NodeTransport {
     if (pacing !== undefined) pacing.pacer = pacer;
     if (chunkWire === undefined) return;
     this.socket.removeAllListeners('data');
-    this.#isAttached = true;
     chunkWire.attach(this.socket, (bytes) => {
       this.yields.push(bytes);
       this.signal.resolve();

@@ -328,6 +328,18 @@ describe('transfers', () => {
     },
   );
 
+  test('a reader that borrows a piece every four minutes is not taken for gone', async () => {
+    const { clock, get } = await downloading({});
+    const { bytes } = await get();
+    bytes.borrow({ isSlow: false });
+    let lengthBytes = 0;
+    for await (const { length } of bytes) {
+      lengthBytes += length;
+      if (lengthBytes < MIB) await clock.advance(4 * 60_000);
+    }
+    expect(lengthBytes).toBe(BYTES.length);
+  });
+
   test.each([
     ['stops before its first read', (reader) => reader.return()],
     ['stops within a window', (reader) => reader.next().then(() => reader.return())],
