@@ -46,7 +46,13 @@ const LARGE_GETS: Work = { operation: 'get', sizeBytes: 4 * MIB, objects: 24 };
 const RANGES: Work = { ...LARGE_GETS, rangeBytes: 64 * KIB };
 const GUEST: Work = { ...RANGES, connections: 1 };
 const BLOCKS: Work = { ...GUEST, rangeBytes: 4 * KIB };
-const IMAGE: Work = { operation: 'get', sizeBytes: 1024 * MIB, objects: 1, connections: 1 };
+const IMAGE: Work = {
+  operation: 'get',
+  sizeBytes: 1024 * MIB,
+  objects: 1,
+  connections: 1,
+  isSingleRequest: true,
+};
 
 /** The same load over HTTPS, and over NATS with each client. */
 function onAllRoutes(name: string, work: Work): Record<string, Work> {

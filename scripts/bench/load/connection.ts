@@ -17,6 +17,7 @@ export type BodyListener = (piece: Buffer, offset: number) => void;
 
 /** Stores send only XML in chunks, and that cannot contain these bytes. */
 const LAST_CHUNK = '\r\n0\r\n\r\n';
+const WRITE_BYTES_MAX = 8 * 1024 * 1024;
 const ERROR_TEXT_MAX = 500;
 /** All connections read into this: a fresh buffer for each record of TLS costs more than deciphering it. */
 const RECEIVED = Buffer.allocUnsafeSlow(256 * 1024);
@@ -58,7 +59,7 @@ export class LoadConnection {
       this.#settle = resolve;
       socket.cork();
       socket.write(head, 'latin1');
-      if (body !== undefined && body.length > 0) socket.write(body);
+      if (body !== undefined && body.length > 0) writeInSteps(socket, body);
       socket.uncork();
     });
   }
@@ -126,4 +127,13 @@ export class LoadConnection {
     this.#settle = undefined;
     settle?.({ status, bodyBytes: this.#received, errorText: this.#errorText });
   }
+}
+
+/** Node.js encrypts all of a write before it sends the first byte. */
+function writeInSteps(socket: Socket, body: Buffer): void {
+  if (body.length <= WRITE_BYTES_MAX) socket.write(body);
+  else
+    socket.write(body.subarray(0, WRITE_BYTES_MAX), (error) => {
+      if (!error) writeInSteps(socket, body.subarray(WRITE_BYTES_MAX));
+    });
 }

@@ -32,8 +32,6 @@ const QUIET_MS = 400;
 const QUIET_CPU_SHARE = 0.2;
 /** V8 optimizes a function after a number of calls. These counts suffice for a request's code. */
 const WARM_UP_REQUESTS = { smallRead: 15_000, smallWrite: 5_000, large: 300 };
-/** Larger objects run the code that the other rows have warmed up. */
-const WARM_UP_BYTES_MAX = 64 * MIB;
 const WARM_UP_STEP_MS = 1_000;
 
 const run = promisify(exec);
@@ -136,7 +134,7 @@ export class MeasuredStore {
     const warmed = new Set<Load>();
     for (const [row, work] of rows.toReversed()) {
       const load = await this.#loadOf(work);
-      if (warmed.has(load) || work.sizeBytes > WARM_UP_BYTES_MAX) continue;
+      if (warmed.has(load) || work.isSingleRequest === true) continue;
       warmed.add(load);
       const wanted = warmUpRequestsOf(work);
       const beganMs = performance.now();

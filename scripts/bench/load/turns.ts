@@ -22,7 +22,13 @@ export type Work = Pick<LoadOptions, 'operation' | 'sizeBytes' | 'objects'> &
   Partial<
     Pick<
       LoadOptions,
-      'rangeBytes' | 'order' | 'connections' | 'isVersioned' | 'writesNewKeys' | 'keysPerRequest'
+      | 'rangeBytes'
+      | 'order'
+      | 'connections'
+      | 'isVersioned'
+      | 'writesNewKeys'
+      | 'keysPerRequest'
+      | 'isSingleRequest'
     >
   > & {
     /** The client that sends the requests over NATS. Default: they use HTTP. */

@@ -4,6 +4,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { Histogram } from './histogram.ts';
 import { LoadConnection, type Answer } from './connection.ts';
 import type { NatsRoute, ObjectRequest } from './nats-route.ts';
+import { present } from '../../../src/base/core/assert.ts';
 import type { SigningIdentity } from '../../../src/auth/signer.ts';
 import { pathOf } from '../../../src/s3/remote-store-client.ts';
 import { signedHead } from './signer.ts';
@@ -38,6 +39,8 @@ export interface LoadOptions {
   readonly keysPerRequest?: number;
   /** Names existing empty objects. Randomly chosen even ones are read, and odd ones are overwritten. */
   readonly keyOf?: (number: number) => string;
+  /** Measures one whole request on each connection, for requests that outlast the run. */
+  readonly isSingleRequest?: boolean;
   /** Share of reads in a mixed run. */
   readonly readShare: number;
   readonly signedPayload: boolean;
@@ -111,6 +114,8 @@ export async function prepareLoad(options: LoadOptions): Promise<Load> {
       await new LoadRun(options, prefix).prepare();
       unread = newRanges();
     }
+    if (options.isSingleRequest === true)
+      return new LoadRun({ ...options, ...changes }, prefix).measureOnce();
     // A fast store would delete all objects during the warm-up.
     return new LoadRun({ ...options, ...changes, warmUpMs: deletes ? 0 : warmUpMs }, prefix).measure(unread);
   };
@@ -193,10 +198,27 @@ class LoadRun {
     });
     clearTimeout(timer);
     finish();
+    return this.#resultAfter(end - begin);
+  }
+
+  async measureOnce(): Promise<LoadResult> {
+    const connections = await this.#openConnections();
+    this.#options.onBegin?.();
+    const begin = performance.now();
+    await useAll(connections, async (connection) => {
+      const step = present(await this.#choose(), 'a request');
+      this.#record({ answer: await this.#send(connection, step), step, sentMs: begin, begin, end: Infinity });
+    });
+    const end = performance.now();
+    this.#options.onEnd?.();
+    return this.#resultAfter(end - begin);
+  }
+
+  #resultAfter(durationMs: number): LoadResult {
     return {
       requests: this.#requests,
       errors: this.#errors,
-      seconds: (end - begin) / 1000,
+      seconds: durationMs / 1000,
       bytes: this.#bytes,
       latency: this.#latency,
       perSecond: this.#perSecond,
