@@ -37,8 +37,8 @@ import type { TakeBytes } from '../../base/scheduler/work.ts';
 export interface BlobReencoding {
   readonly source: BlobRecord;
   readonly code: BlobLayout;
-  /** The class that a metadata rebuild should give the object. Absent: the one that the old shards name. */
-  readonly storageClass?: string | undefined;
+  /** The class that a metadata rebuild should give the object. Undefined: the one that it has. */
+  readonly classOf: (embedded: EmbeddedRecord) => string | undefined;
   /** The id of the new blob. */
   readonly writeId: WriteId;
   readonly pace: TakeBytes;
@@ -54,7 +54,7 @@ export async function reencodeBlob(context: BlobContext, work: BlobReencoding): 
   const embed = (blob: BlobRecord): Uint8Array => {
     if (embedded === undefined) return embeddedBytes;
     const record = withFormatVersion({ ...embedded.record, blobs: [{ ...blob, origin }] });
-    return encodeEmbeddedRecord(withClass({ ...embedded, record } as EmbeddedRecord, work.storageClass));
+    return encodeEmbeddedRecord(withClass({ ...embedded, record } as EmbeddedRecord, work.classOf(embedded)));
   };
   const opened = await openWhole(context, source);
   const claims = etagClaims(embedded);

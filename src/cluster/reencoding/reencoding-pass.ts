@@ -25,6 +25,8 @@ import { composeWriteId, type NodeId, type WriteId } from '../../base/core/ids.t
 import { hasSameShardPlaces } from '../../metadata/records/blob-pack.ts';
 import type { Replacement } from '../../metadata/ledger/blob-replacement.ts';
 import type { ScannedRecord } from '../../metadata/blobs/record-scan.ts';
+import { parseSubject } from '../../metadata/subjects.ts';
+import type { EmbeddedRecord } from '../../objects/write/embedded-record.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { WriteWatch } from '../../metadata/records/commits.ts';
 import { mayExchange } from '../../objects/commit/blob-exchange.ts';
@@ -109,6 +111,13 @@ function ownerOf(name: string, workers: readonly NodeId[]): NodeId | undefined {
   return scores.sort((a, b) => (a.score < b.score ? -1 : 1))[0]?.node;
 }
 
+/** The parts of an open upload have no subject, and belong to the upload that their shards name. */
+function isOfSameKey({ bucket, key }: EmbeddedRecord, subject: string | undefined): boolean {
+  if (subject === undefined) return true;
+  const name = parseSubject(subject);
+  return 'key' in name && 'bucketId' in name && name.bucketId === bucket && name.key.toString() === key;
+}
+
 export class ReencodingPass {
   readonly #parts: PassParts;
   readonly #plan: PassPlan;
@@ -191,7 +200,7 @@ export class ReencodingPass {
 
   /** Takes the blobs that it tries out of the group, and adds a watch for each of them to `watches`. */
   async #copyBatch(
-    { blobs, batchBlobs, fullCopy, storageClass }: Group,
+    { blobs, batchBlobs, fullCopy, storageClass, subject }: Group,
     watches: WriteWatch[],
     nextWriteId: () => WriteId,
   ): Promise<readonly Replacement[]> {
@@ -227,7 +236,7 @@ export class ReencodingPass {
           if (blob === undefined) {
             const writeId = nextWriteId();
             watch = watched(writeId);
-            blob = await this.#copy({ source, writeId, code, pace: job.take }, storageClass);
+            blob = await this.#copy({ source, writeId, code, pace: job.take }, subject, storageClass);
           }
           batch.push(this.#replacement(source, blob, watch));
         } catch (error) {
@@ -292,14 +301,18 @@ export class ReencodingPass {
   /** If the shards have moved since the scan, the copy may fail. The next pass then has their new places. */
   #copy(
     work: Pick<BlobReencoding, 'source' | 'writeId' | 'code' | 'pace'>,
+    subject: string | undefined,
     storageClass = STORAGE_CLASS_DEFAULT,
   ): Promise<BlobRecord> {
     const { source, code } = work;
-    // The shards embed the record of the first upload, which must not get the weaker class of its copy.
-    const namesClass = code.m >= source.m || this.#parts.metadata.blobs.holderCount(source.write) === 1;
+    const isShared = this.#parts.metadata.blobs.holderCount(source.write) !== 1;
+    // The shards embed the record of the first upload, which must not get the class of a copy. A copy under
+    // the same key cannot be told from it, so there it only gets no weaker class.
+    const classOf: BlobReencoding['classOf'] = (embedded) =>
+      !isShared || (code.m >= source.m && isOfSameKey(embedded, subject)) ? storageClass : undefined;
     const objects = { ...this.#parts.objects, bodyTurns: this.#parts.objects.bodyTurns.background };
     const { signal } = this.#plan;
-    return reencodeBlob(objects, { ...work, storageClass: namesClass ? storageClass : undefined, signal });
+    return reencodeBlob(objects, { ...work, classOf, signal });
   }
 
   /** Never rejects. If the outcome of a commit is unknown, the orphan collector decides about the shards. */

@@ -53,7 +53,11 @@ const PROTECTION: Bugs = {
   'transition-weakens-snapshot': [['src/objects/commit/transition-object.ts', ', ...lowered }', ' }']],
   // The shards of a weaker copy embed its class, which a rebuild then gives to the source.
   'shards-name-class-of-copy': [
-    ['src/cluster/reencoding/reencoding-pass.ts', 'namesClass ? storageClass : undefined', 'storageClass'],
+    [
+      'src/cluster/reencoding/reencoding-pass.ts',
+      'subject)) ? storageClass : undefined',
+      'subject)) ? storageClass : storageClass',
+    ],
   ],
 };
 

@@ -19,7 +19,8 @@ const erasure = { dataShards: 2, parityShards: 1, writeFloor: 2, degradedWrites:
 const SCRATCH = { name: 'REDUCED_REDUNDANCY', diskKind: 'ssd', code: { k: 1, m: 0 } };
 const WARM = { name: 'STANDARD_IA', diskKind: 'hdd', code: NARROW, overflow: SCRATCH.name };
 const SINGLE = { name: 'ONEZONE_IA', diskKind: 'hdd', code: { k: 1, m: 0 } };
-const CLASSES = [{ name: 'STANDARD', diskKind: 'ssd' }, SCRATCH, WARM, SINGLE];
+const MIRRORED = { name: 'GLACIER_IR', diskKind: 'hdd', code: { k: 1, m: 1 } };
+const CLASSES = [{ name: 'STANDARD', diskKind: 'ssd' }, SCRATCH, WARM, SINGLE, MIRRORED];
 const body = verifiableBytes(200_000);
 const permitKms = () => Promise.resolve();
 let bench: ReencodingBench;
@@ -108,6 +109,16 @@ test('a copy in a weaker class gets its own bytes, and its source keeps its blob
   // A metadata rebuild finds the source in the shards of the copy.
   const shard = await bench.shards.describe(blob.nodes[0], { writeId: blob.write, index: 0 });
   expect(decodeEmbeddedRecord(shard.record).record.storageClass).toBe(WARM.name);
+});
+
+test('the shards of a copy in an equally strong class do not give that class to its source', async () => {
+  await bench.put('backup', body, inClass(WARM));
+  await bench.copy('backup', 'mirrored', inClass(MIRRORED));
+  await settle();
+  const [blob] = await blobsOf('mirrored');
+  const shard = await bench.shards.describe(blob.nodes[0], { writeId: blob.write, index: 0 });
+  const { key, record } = decodeEmbeddedRecord(shard.record);
+  expect([blob.k, key, record.storageClass]).toEqual([1, 'backup', WARM.name]);
 });
 
 test('a copy in a stronger class has its parity when it is acknowledged', async () => {
