@@ -78,7 +78,7 @@ import type { SnapshotsReport } from './snapshot-loader.ts';
 import { StreamReplay, type TruncatedStream } from './stream-replay.ts';
 import { guessedObject, IdleUploads, isReplica } from './upload-outcomes.ts';
 import { ViewFiller } from './view-filler.ts';
-import { withoutAbandonedAttempts, WriteFates } from './write-fates.ts';
+import { WriteFates } from './write-fates.ts';
 import { CLOCK_SLACK_MS, withAscendingIds, type WriteOrder } from './write-order.ts';
 import { findBuckets, restoredBucket } from './found-buckets.ts';
 
@@ -405,7 +405,7 @@ class MetadataRebuild {
   }
 
   readonly #laterWrites = (group: readonly FoundEmbeddedRecord[]): readonly FoundEmbeddedRecord[] =>
-    withoutAbandonedAttempts(group).filter(({ write }) => !this.#fates.isKnown(write));
+    this.#fates.withoutAbandonedAttempts(group).filter(({ write }) => !this.#fates.isKnown(write));
 
   async #restoreGroup(group: readonly FoundEmbeddedRecord[]): Promise<void> {
     const news = this.#laterWrites(group);

@@ -67,12 +67,36 @@ export class WriteFates {
     }
   }
 
+  /**
+   * Leaves out the writes whose request stored the same body again, because versioning had changed
+   * (write/put-object.ts). They were never committed. A caller that repeats a request after a lost reply
+   * leaves similar shards, so a write with a version id is left out only if the source knows the last attempt.
+   * A `null` write is always left out, because it must not replace the `null` version.
+   */
+  withoutAbandonedAttempts(group: readonly FoundEmbeddedRecord[]): readonly FoundEmbeddedRecord[] {
+    const requests = new Map<string, { states: Set<EmbeddedBucket['versioning']>; last: WriteId }>();
+    const isAbandoned = (found: FoundEmbeddedRecord): boolean => {
+      const { record, in: bucket } = found.sealed;
+      const request = `${record.etag} ${record.request}`;
+      const later = requests.get(request) ?? { states: new Set(), last: found.write };
+      requests.set(request, later);
+      if (later.states.add(bucket?.versioning).size === 1) return false;
+      return (
+        slotOf(found) === NULL_VERSION || (found.sealed.upload === undefined && this.isKnown(later.last))
+      );
+    };
+    return group
+      .toReversed()
+      .filter((found) => !isAbandoned(found))
+      .reverse();
+  }
+
   /** Call it when every record is restored, and before any write is dismissed. */
   findLost(replay: StreamReplay | undefined): NamedKeys {
     const lost = new NameList();
     for (const group of this.#plan.seals.groups()) {
       const kept = group.filter(({ write }) => this.#isInView(write));
-      const missed = withoutAbandonedAttempts(group).find(
+      const missed = this.withoutAbandonedAttempts(group).find(
         (found) =>
           !this.isKnown(found.write) &&
           replay?.covers(found) !== true &&
@@ -167,22 +191,6 @@ function endedBeforeBackup(found: FoundEmbeddedRecord, { backup, order, blobs }:
     return isBefore || (lacksShard && order.isFuture(beganMs));
   const ageMs = backup.takenMs - beganMs;
   return lacksShard && (isBefore ? Math.abs(ageMs) : ageMs) >= RECLAIM_GRACE_MIN_MS;
-}
-
-/**
- * Leaves out the `null` writes whose request stored the same body again, because versioning had changed
- * (write/put-object.ts). They were never committed, and must not replace the `null` version.
- */
-export function withoutAbandonedAttempts(
-  group: readonly FoundEmbeddedRecord[],
-): readonly FoundEmbeddedRecord[] {
-  const requestOf = ({ record }: EmbeddedRecord): string => `${record.etag} ${record.request}`;
-  const last = new Map(group.map(({ sealed }) => [requestOf(sealed), sealed]));
-  return group.filter(
-    (found) =>
-      slotOf(found) !== NULL_VERSION ||
-      last.get(requestOf(found.sealed))?.in?.versioning === found.sealed.in?.versioning,
-  );
 }
 
 /** Of the writes of a key or an upload, those with the same slot replace each other. */

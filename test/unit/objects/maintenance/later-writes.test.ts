@@ -222,3 +222,34 @@ test('the writes of a held disk are added however old they are, but replace noth
     undefined,
   ]);
 });
+
+test.each([
+  [[undefined, 'Enabled']],
+  [[undefined, 'Suspended']],
+  [['Suspended', 'Enabled']],
+  [['Enabled', 'Suspended']],
+  [['Enabled', 'Suspended', 'Enabled']],
+  [['Suspended', 'Enabled', 'Suspended']],
+])('a PUT that was stored under %j and committed once gets no second version', async (states) => {
+  const attempts = states.map((versioning, number) => {
+    const timeMs = AT - 3_000 + number;
+    const id = versioning && {
+      ...version(timeMs),
+      ...(versioning === 'Suspended' && { nullVersion: true }),
+    };
+    return stored('key', timeMs, { etag: 'same body', ...id }, { ...BUCKET, versioning });
+  });
+  await setBucket({ versioning: states.at(-1) });
+  await commit(at('key'), encodeObject(attempts.at(-1)));
+  expect(await add()).toMatchObject({ added: { count: 0 }, leftOut: { names: ['kept/key'] } });
+  expect(recordOf(at('key')).blobs).toEqual(attempts.at(-1).blobs);
+});
+
+test('a version stays if nothing shows that the repetition of its request was committed instead', async () => {
+  await setBucket({ versioning: 'Enabled' });
+  const [enabled, suspended] = ['Enabled', 'Suspended'].map((versioning) => ({ ...BUCKET, versioning }));
+  const first = stored('key', AT + 1_000, { etag: 'same body', ...version(AT + 1_000) }, enabled);
+  stored('key', AT + 2_000, { etag: 'same body', ...version(AT + 2_000), nullVersion: true }, suspended);
+  await add();
+  expect(recordOf(subjects.versionSubject('b1', first.versionId, 'key')).blobs).toEqual(first.blobs);
+});
