@@ -2,7 +2,7 @@
 // backup, or it is later. Afterwards it names the later writes that are lost, and lists those to dismiss.
 
 import type { BlobRecord } from '../../contracts/records.ts';
-import { NULL_VERSION, writeTimeMs, type WriteId } from '../../base/core/ids.ts';
+import { NULL_VERSION, writerOf, writeTimeMs, type WriteId } from '../../base/core/ids.ts';
 import { RECLAIM_GRACE_MIN_MS } from '../../base/core/limits.ts';
 import { uploadSubject, versionName } from '../../metadata/subjects.ts';
 import type { View } from '../../metadata/view/view.ts';
@@ -68,22 +68,25 @@ export class WriteFates {
   }
 
   /**
-   * Leaves out the writes whose request stored the same body again, because versioning had changed
-   * (write/put-object.ts). They were never committed. A caller that repeats a request after a lost reply
-   * leaves similar shards, so a write with a version id is left out only if the source knows the last attempt.
-   * A `null` write is always left out, because it must not replace the `null` version.
+   * Leaves out the writes whose body the same node stored again for the same request, because versioning had
+   * changed (write/put-object.ts). They were never committed. A caller that repeats a request after a lost
+   * reply leaves similar shards, so a write with a version id is left out only if the source knows the last
+   * attempt. A `null` write is always left out, because it must not replace the `null` version.
    */
   withoutAbandonedAttempts(group: readonly FoundEmbeddedRecord[]): readonly FoundEmbeddedRecord[] {
-    const requests = new Map<string, { states: Set<EmbeddedBucket['versioning']>; last: WriteId }>();
+    const requests = new Map<
+      string,
+      { states: Set<EmbeddedBucket['versioning']>; last: FoundEmbeddedRecord }
+    >();
     const isAbandoned = (found: FoundEmbeddedRecord): boolean => {
-      const { record, in: bucket } = found.sealed;
-      const request = `${record.etag} ${record.request}`;
-      const later = requests.get(request) ?? { states: new Set(), last: found.write };
-      requests.set(request, later);
-      if (later.states.add(bucket?.versioning).size === 1) return false;
-      return (
-        slotOf(found) === NULL_VERSION || (found.sealed.upload === undefined && this.isKnown(later.last))
-      );
+      const { record, in: bucket, upload } = found.sealed;
+      const request = `${writerOf(found.write)} ${record.etag} ${record.request}`;
+      const { states, last } = requests.get(request) ?? { states: new Set(), last: found };
+      requests.set(request, { states, last });
+      if (upload !== undefined || states.add(bucket?.versioning).size === 1) return false;
+      // The dates have put the attempts in order, but the clock may have been set back between them.
+      if (positionDifference(last, found) < 0) return false;
+      return slotOf(found) === NULL_VERSION || this.isKnown(last.write);
     };
     return group
       .toReversed()

@@ -1,7 +1,7 @@
 // A recovery adds to the best view what later shards prove, and nothing that the view has ruled out.
 
 import { beforeEach, expect, test } from '@jest/globals';
-import { composeVersionId } from '../../../../src/base/core/ids.ts';
+import { composeVersionId, composeWriteId } from '../../../../src/base/core/ids.ts';
 import { encodeObject, encodeRecord } from '../../../../src/metadata/records/record-codec.ts';
 import { encodeSnapshot } from '../../../../src/metadata/records/snapshot-codec.ts';
 import * as subjects from '../../../../src/metadata/subjects.ts';
@@ -26,6 +26,7 @@ useRebuildBench();
 /** The time of the last change of the view. */
 const AT = Date.parse('2026-06-01T00:00:00Z');
 const HOUR = 3_600_000;
+const STREAM = '2026-01-01T00:00:00.000Z';
 const SETTINGS = { tags: [{ Key: 'a', Value: 'b' }] };
 const NOTHING = Buffer.alloc(0);
 
@@ -253,3 +254,38 @@ test('a version stays if nothing shows that the repetition of its request was co
   await add();
   expect(recordOf(subjects.versionSubject('b1', first.versionId, 'key')).blobs).toEqual(first.blobs);
 });
+
+test.each([
+  ['Suspended', 'Enabled', 'the same node'],
+  ['Enabled', 'Suspended', 'the same node'],
+  ['Suspended', 'Enabled', 'another node'],
+  ['Enabled', 'Suspended', 'another node'],
+])(
+  'a failed attempt under %s with a date ahead does not hide its repetition under %s on %s',
+  async (before, after, place) => {
+    await view.adopt(STREAM);
+    await setBucket({ versioning: after });
+    const attempt = (timeMs, node, position, versioning) => {
+      const blob = { ...blobAt(timeMs), write: composeWriteId(timeMs, node, Buffer.alloc(8)) };
+      const id = { ...version(timeMs), ...(versioning === 'Suspended' && { nullVersion: true }) };
+      const record = objectOf(blob, { etag: 'same body', ...id });
+      const sealed = { bucket: 'b1', key: 'key', in: embeddedBucketOf({ ...BUCKET, versioning }), record };
+      // Releases before positions were recorded leave only the node to tell the attempts apart.
+      found(
+        blob.write,
+        { ...sealed, ...(place === 'the same node' && { at: [Date.parse(STREAM), position] }) },
+        position === 1 ? [0] : undefined,
+      );
+      return record;
+    };
+    attempt(AT + 100 * HOUR, NODES[0], 1, before);
+    const repeated = attempt(
+      AT + 1_000,
+      NODES[place === 'the same node' ? 0 : 1],
+      view.position.applied,
+      after,
+    );
+    await add({ nowMs: AT + HOUR });
+    expect(recordOf(at('key'))?.blobs).toEqual(repeated.blobs);
+  },
+);
