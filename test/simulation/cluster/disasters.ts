@@ -255,9 +255,11 @@ async function loseAllMetadata(context: Context): Promise<void> {
 
 /** Only the descriptions of the disks still have the cluster version, and some runs lose those too. */
 async function loseEveryBackup(context: Context): Promise<void> {
-  const { site, chance } = context;
+  const { site, chance, clients } = context;
   const keepsDescriptions = chance.chance(0.6);
+  if (context.isThorough) await clients.do(({ dated }) => dated.add());
   await writeUntilPowerCut(context);
+  await clients.do(({ dated }) => dated.noteLossOfEveryBackup());
   loseEverywhere(context, ['nats', 'view', BACKUPS]);
   loseMirrors(context);
   for (const host of keepsDescriptions ? [] : site.hosts)

@@ -22,6 +22,8 @@ export interface Item {
   readonly exists: () => Promise<boolean>;
   /** It need not disappear when it is due. */
   readonly mayStay?: true;
+  /** No shard records it, so a rebuild without a backup loses it (docs/reference/recovered-data.md). */
+  readonly isOnlyInMetadata?: true;
   /** A client deletes it, and not a task of the cluster. */
   readonly isDeletedByClient?: true;
   /** What its owner does after a recovery, before the operator accepts that. Only the report can prompt it. */
@@ -57,7 +59,7 @@ async function lockedVersion(bucket: CaseBucket, lock: object, dueMs: number): P
 async function deleteMarker(bucket: CaseBucket, dueMs: number): Promise<Item> {
   await bucket.send('DeleteObject', bucket.object);
   const list = () => bucket.send('ListObjectVersions', { Bucket: bucket.name });
-  return { dueMs, exists: async () => (await list()).DeleteMarkers?.length === 1 };
+  return { dueMs, exists: async () => (await list()).DeleteMarkers?.length === 1, isOnlyInMetadata: true };
 }
 
 export const DATED_CASES: Readonly<Record<string, (bucket: CaseBucket, days: number) => Promise<Item>>> = {
@@ -146,7 +148,7 @@ export const DATED_CASES: Readonly<Record<string, (bucket: CaseBucket, days: num
       await bucket.tryEverywhere('DeleteSnapshot', { Snapshot });
       return (await bucket.send('ListSnapshots', {})).Snapshots.some(({ Name }) => Name === Snapshot);
     };
-    return { dueMs, exists, isDeletedByClient: true };
+    return { dueMs, exists, isDeletedByClient: true, isOnlyInMetadata: true };
   },
   'a KMS key that is pending deletion': async (bucket) => {
     const [dueMs, [{ arn: key }]] = [inDays(7), await bucket.kms({ action: 'create' })];
@@ -154,6 +156,6 @@ export const DATED_CASES: Readonly<Record<string, (bucket: CaseBucket, days: num
     const exists = async () =>
       (await bucket.kms({})).some(({ arn, state }) => arn === key && state !== 'deleted');
     // A date that is long overdue gets a new period, and a recovery cancels the deletion.
-    return { dueMs, exists, mayStay: true };
+    return { dueMs, exists, mayStay: true, isOnlyInMetadata: true };
   },
 };

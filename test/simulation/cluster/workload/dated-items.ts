@@ -71,6 +71,14 @@ export class DatedItems {
         this.#items.delete(bucket);
   }
 
+  /** What the shards record must still last until its date, but the rules that would delete it are lost. */
+  noteLossOfEveryBackup(): void {
+    for (const [bucket, item] of this.#items) {
+      if (item.isOnlyInMetadata) this.#items.delete(bucket);
+      else this.#items.set(bucket, { ...item, mayStay: true });
+    }
+  }
+
   excuse(name: string): void {
     for (const bucket of this.#items.keys()) if (bucket.name === name) this.#items.delete(bucket);
   }
