@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { lookup } from 'node:dns';
 import { Socket } from 'node:net';
 import { describe, expect, jest, test } from '@jest/globals';
+import { clusterDirectory } from '../../../src/tools/cli/commands/clusters.ts';
 import { askingWithin, connectingWithin } from '../../support/loopback-only.ts';
 
 const OUTSIDE = [
@@ -54,4 +55,10 @@ test('the guard is in place here, and in the environment of programs', () => {
     encoding: 'utf8',
   });
   expect(said.trim().split(' ')).toEqual(Array(3).fill('http://127.0.0.1:9'));
+});
+
+test('commands find neither the cluster of `make dev` nor an installed node', () => {
+  expect(clusterDirectory()).toMatch(/^\/dev\/null\//);
+  const said = execFileSync('sh', ['-c', 'echo $PREDA_DIR $PREDASTORE_CONFIG_DIR'], { encoding: 'utf8' });
+  expect(said).toMatch(/^\/dev\/null\/\S+ \/dev\/null\//);
 });

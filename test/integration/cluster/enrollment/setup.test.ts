@@ -289,6 +289,7 @@ describe('an installed node', () => {
     const bare = { PREDASTORE_CONFIG_DIR: join(directory, 'none'), NATS_URL };
     // The user who runs this test may also run `make dev`. Another user's cluster does not count.
     jest.spyOn(process, 'getuid').mockReturnValue(-1);
+    jest.replaceProperty(process.env, 'PREDA_DIR', '');
     expect(clusterAccess(input, bare).natsUrls).toEqual([NATS_URL]);
     expect(clusterAccess({ ...input, flags: {} }, bare).natsUrls).not.toContain(NATS_URL);
     jest.restoreAllMocks();
