@@ -86,8 +86,8 @@ test('an unknown flag is refused before anything is done', async () => {
   try {
     const config = join(directory, 'cluster.toml');
     await writeFile(config, oneNode(8443));
-    const { code, said } = await endOf(inDirectory(directory, 'clean', '--dry-run', config));
-    expect({ code, said }).toEqual({ code: 2, said: expect.stringContaining('Unknown option --dry-run') });
+    const { code, said } = await endOf(inDirectory(directory, 'clean', '--pretend', config));
+    expect({ code, said }).toEqual({ code: 2, said: expect.stringContaining('Unknown option --pretend') });
   } finally {
     await rm(directory, { recursive: true });
   }
