@@ -11,6 +11,7 @@ import { composeVersionId, nodeId } from '../../../src/base/core/ids.ts';
 import { barrierSubject, SUCCESSION_SUBJECT } from '../../../src/metadata/subjects.ts';
 import { VIEW_FILE } from '../../../src/metadata/view/view-file.ts';
 import { View } from '../../../src/metadata/view/view.ts';
+import { SKIPPED_NUMBERS } from '../../../src/metadata/snapshots/snapshot-numbers.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
@@ -229,7 +230,8 @@ describe('a stream that was lost as a whole', () => {
     const later = { snapshot: 1, bucketId: 'b', key: 'later' };
     expect(await followed.plane.snapshots.object(later)).toBeUndefined();
     const next = await followed.plane.snapshots.create((number, [first]) => ({ ...first!, number }));
-    expect(next).toMatchObject({ record: { number: 2 } });
+    // The view may lack snapshots that the lost stream had, so their numbers are skipped.
+    expect(next.record.number).toBeGreaterThan(SKIPPED_NUMBERS);
     await planes.close(followed);
     const again = await planes.open(nats.urls, 2, two.directory);
     expect((await again.plane.objects.get({ bucketId: 'b', key: 'later' }))?.record.etag).toBe('later');
