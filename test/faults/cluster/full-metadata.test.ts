@@ -46,8 +46,9 @@ async function fill(percent: number): Promise<void> {
     const payload = new Uint8Array(RECORD_BYTES);
     let records = 0;
     for (let used = await usedPercent(); used < percent;) {
-      // Half of the way, because what is used is seen a little later.
-      const missing = Math.ceil(((percent - used) / 200) * (LIMIT_BYTES / RECORD_BYTES));
+      // Half of the way, because what is used is seen a little later. One record alone is less than a
+      // percent, so it need not change the figure.
+      const missing = Math.max(2, Math.ceil(((percent - used) / 200) * (LIMIT_BYTES / RECORD_BYTES)));
       for (let n = 0; n < missing; n += 1, records += 1)
         expect(
           await client.append({ subject: `$KV.s3.zz.${percent}.${records}`, payload }, 30_000),
