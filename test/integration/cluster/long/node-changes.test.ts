@@ -133,7 +133,7 @@ test('a removal whose reply was lost can be repeated, at the same time or later'
 test('a node outside the ring is removed only by force while it holds shards', async () => {
   const [one] = await nodes.startAll(THREE);
   await store(await nodes.start(4, FOUR), 'key', { nodes: [1, 2, 4] });
-  await expect(one.answer({ action: 'remove', node: 4 })).rejects.toThrow('shards are on node 4');
+  await expect(one.answer({ action: 'remove', node: 4 })).rejects.toThrow('1 shard is on node 4');
   expect(one.layout.record).toBeUndefined();
   expect(await one.answer({ action: 'remove', node: 4, force: true })).toMatchObject({ removed: [4] });
 }, 60_000);
