@@ -25,8 +25,7 @@ Object.assign(process.env, {
   PATH: [...TOOL_FOLDERS.map((folder) => join(import.meta.dirname, folder)), process.env.PATH].join(
     delimiter,
   ),
-  // Commands must find neither the cluster of `make dev` nor a node that is installed on this machine.
-  PREDA_DIR: '/dev/null/predastore-dev',
+  // Commands must not find a node that is installed on this machine.
   PREDASTORE_CONFIG_DIR: '/dev/null/predastore',
   AWS_ENDPOINT_URL: NOWHERE,
   AWS_EC2_METADATA_DISABLED: 'true',

@@ -3,6 +3,7 @@
 // Jest routes every access to a global, such as `Math` or `Buffer`, through an interceptor and a proxy. That also keeps
 // V8 from optimizing the code around it, and costs the simulations about a sixth of their time.
 
+import { relative } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { constants, createContext } from 'node:vm';
 import { TestEnvironment } from 'jest-environment-node';
@@ -25,6 +26,9 @@ if (process.send !== undefined)
 /** Jest replaces these with the ones of the process, so that `instanceof` works on what Node.js returns. */
 const SHARED = new Set(['ArrayBuffer', 'Uint8Array']);
 
+/** These files select their clusters as a user does, and PREDA_DIR would be one more selector. */
+const HAS_OWN_CLUSTERS = /^test\/(cluster|faults|kubernetes)\/|\/long\//;
+
 export default class OrdinaryGlobals extends TestEnvironment {
   constructor(config, context) {
     super(config, context);
@@ -37,6 +41,9 @@ export default class OrdinaryGlobals extends TestEnvironment {
     global.Error.stackTraceLimit = prepared.Error.stackTraceLimit;
     global.Symbol.asyncDispose ??= Symbol.asyncDispose;
     global.Symbol.dispose ??= Symbol.dispose;
+    // Commands that run in the test's own process must not find the cluster of `make dev`.
+    if (!HAS_OWN_CLUSTERS.test(relative(config.projectConfig.rootDir, context.testPath)))
+      global.process.env.PREDA_DIR = '/dev/null/predastore-dev';
     this.context = global;
     this.global = global;
   }

@@ -57,8 +57,6 @@ test('the guard is in place here, and in the environment of programs', () => {
   expect(said.trim().split(' ')).toEqual(Array(3).fill('http://127.0.0.1:9'));
 });
 
-test('commands find neither the cluster of `make dev` nor an installed node', () => {
+test('commands do not find the cluster of `make dev`', () => {
   expect(clusterDirectory()).toMatch(/^\/dev\/null\//);
-  const said = execFileSync('sh', ['-c', 'echo $PREDA_DIR $PREDASTORE_CONFIG_DIR'], { encoding: 'utf8' });
-  expect(said).toMatch(/^\/dev\/null\/\S+ \/dev\/null\//);
 });
