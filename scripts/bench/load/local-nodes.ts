@@ -93,6 +93,9 @@ export async function startCheckout(
   predastore('dev', 'up', '--wait');
   const clientKey = predastore('client-key', '--json', join(parent, 'client.nk'));
   const { environment } = JSON.parse(clientKey) as Pick<NatsAccess, 'environment'>;
+  // A NATS client picks one of its servers at random. With only that of the first node, every load uses the
+  // node of the HTTPS endpoint, so that two stores are compared with the same placement of their clients.
+  const [firstServer] = present(environment['NATS_URL'], 'the NATS servers').split(',');
   const records = cluster.nodes.flatMap(({ id }) => [
     cluster.files.recordFile(id),
     cluster.files.natsRecord(id),
@@ -103,7 +106,7 @@ export async function startCheckout(
     pids: pids.map(String),
     ca: await readFile(cluster.certificates.caFile),
     identity: IDENTITY,
-    nats: { checkout, environment },
+    nats: { checkout, environment: { ...environment, NATS_URL: firstServer } },
     isOwn: true,
   };
 }
