@@ -35,8 +35,11 @@ interface Period extends Episode {
 export class StormVolumes {
   readonly #volumes: ReadonlyMap<number, Volume>;
   readonly #periods: Period[] = [];
+  /** Without a spare node, one full disk leaves no room for all shards, and the store must refuse writes. */
+  readonly #hasSpareNode: boolean;
 
-  constructor(cluster: FaultCluster) {
+  constructor(cluster: FaultCluster, shardCount: number) {
+    this.#hasSpareNode = cluster.nodes.length > shardCount;
     const volumeOn = (node: number) =>
       new Volume(cluster.wire(node, SILENCE_MS), `volume-${node}`, CHUNK_BYTES);
     this.#volumes = new Map(cluster.nodes.map((node) => [node, volumeOn(node)]));
@@ -65,6 +68,8 @@ export class StormVolumes {
     return [...this.#volumes].flatMap(([node, { failures }]) =>
       failures.flatMap((failure) => {
         const met = this.#periodsOf(failure);
+        const metFullDisk = met.some(({ fault }) => fault === 'full-disk');
+        if (failure.lackedRoom && metFullDisk && !this.#hasSpareNode) return [];
         const faults = met.map((period) => `${period.fault} ${period.node}`).join(', ');
         return couldBeServed(node, met)
           ? `the volume on node ${node} during [${faults}]: ${failure.reason}`

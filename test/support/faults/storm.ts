@@ -117,7 +117,7 @@ ${plan.config ?? ''}`;
     chance: chance.fork('snapshots'),
   });
   const appends = new AppendWorkload({ wires, pulses, chance: chance.fork('appends') });
-  const volumes = new StormVolumes(cluster);
+  const volumes = new StormVolumes(cluster, plan.dataShards + plan.parityShards);
   try {
     for (const pulse of pulses) pulse.start();
     await defineSecondClass(cluster, plan.parityShards);

@@ -32,14 +32,18 @@ export interface FailedCall {
   readonly beganMs: number;
   readonly endedMs: number;
   readonly reason: string;
+  /** The call was a write, and its answer was 507. */
+  readonly lackedRoom: boolean;
 }
 
 class Refusal extends Error {
   readonly status: number;
+  readonly lackedRoom: boolean;
 
-  constructor({ status, body }: WireReply) {
+  constructor({ method }: WireRequest, { status, body }: WireReply) {
     super(`${status} ${body.toString()}`);
     this.status = status;
+    this.lackedRoom = method === 'PUT' && status === 507;
   }
 }
 
@@ -93,7 +97,7 @@ export class Volume {
   #send(request: WireRequest): Promise<WireReply> {
     const attempt = async (): Promise<WireReply> => {
       const reply = await this.#wire.send(request);
-      if (reply.status >= 300) throw new Refusal(reply);
+      if (reply.status >= 300) throw new Refusal(request, reply);
       return reply;
     };
     return withThreeAttempts(attempt, (error) => {
@@ -109,7 +113,8 @@ export class Volume {
         await call();
         this.served += 1;
       } catch (error) {
-        this.failures.push({ beganMs, endedMs: performance.now(), reason: String(error) });
+        const lackedRoom = error instanceof Refusal && error.lackedRoom;
+        this.failures.push({ beganMs, endedMs: performance.now(), reason: String(error), lackedRoom });
       }
       await sleep(pauseMs);
     }
