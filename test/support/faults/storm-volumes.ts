@@ -35,7 +35,7 @@ interface Period extends Episode {
 export class StormVolumes {
   readonly #volumes: ReadonlyMap<number, Volume>;
   readonly #periods: Period[] = [];
-  /** Without a spare node, one full disk leaves no room for all shards, and the store must refuse writes. */
+  /** Without a spare node, no other disk can take the shard of a full one, so writes get 507. */
   readonly #hasSpareNode: boolean;
 
   constructor(cluster: FaultCluster, shardCount: number) {
