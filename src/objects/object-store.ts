@@ -126,6 +126,8 @@ export interface GetRequest extends VersionLocator, DecryptionKeys {
   readonly conditions: Conditions;
   /** Absent for the node's own reads, which take no part of the memory budget. */
   readonly admission?: BodyAdmission | undefined;
+  /** Set for work that is repeated anyway. It fails without waiting for nodes that are down. */
+  readonly isBackground?: true;
   /** For `head`: only the record is needed, so no encryption key is required. */
   readonly recordOnly?: true;
   /** The raw Range header. Multiple and malformed ranges are ignored, as AWS does. */

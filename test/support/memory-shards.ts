@@ -20,6 +20,8 @@ export interface NodeFaults {
   readonly fullLater?: boolean;
   /** Calls fail at once, and the breaker knows. */
   down?: boolean;
+  /** With `down`: the next probe would be answered. */
+  isBack?: boolean;
   /** Its connection was lost, but calls work. */
   redialled?: boolean;
   /** Calls fail at once, but the client does not know that beforehand. */
@@ -52,6 +54,8 @@ export class MemoryShards implements ShardClient {
   readonly reads: { node: NodeId; index: number; range: ByteRange }[] = [];
   /** Downloads that were neither read to their end nor cancelled. */
   openDownloads = 0;
+  /** How often a caller has waited for probes. */
+  rechecks = 0;
   readonly #descriptions = new Map<string, ShardDescription>();
   readonly #local: NodeId;
 
@@ -177,6 +181,16 @@ export class MemoryShards implements ShardClient {
 
   condition(node: NodeId): NodeCondition {
     return this.faults.get(node)?.down === true ? 'down' : 'up';
+  }
+
+  isRefused(node: NodeId): boolean {
+    return this.faults.get(node)?.down === true;
+  }
+
+  async recheck(nodes: readonly NodeId[]): Promise<void> {
+    const down = nodes.filter((node) => this.isRefused(node));
+    if (down.length > 0) this.rechecks += 1;
+    for (const node of down) if (this.faults.get(node)?.isBack === true) this.faults.delete(node);
   }
 
   isRedialled(node: NodeId): boolean {

@@ -341,6 +341,10 @@ export const STORAGE_DRAIN_MS = 5_000;
 export const PEER_PROBE_MS = 1_000;
 /** The interval between probes grows up to this. */
 export const PEER_PROBE_MAX_MS = 5_000;
+/** How long a read or write that cannot do without nodes that are down waits for new probes of them. */
+export const PEER_RECHECK_MS = 3_000;
+/** How many requests may wait for that. That leaves half of the slots to requests that can succeed. */
+export const PEER_RECHECKS_MAX = 128;
 /** Opening a connection or stream to a node. */
 export const PEER_OPEN_TIMEOUT_MS = 3_000;
 /** The timeout of one metadata request. Callers retry for longer than a leader election takes (about 5 s). */

@@ -516,7 +516,11 @@ async function sendVersion(
   }
   const put = async (): Promise<SiteAnswer | undefined> => {
     // The replication rule authorizes the decryption.
-    const found = await parts.objects.get({ ...source, permitKms: () => Promise.resolve() });
+    const found = await parts.objects.get({
+      ...source,
+      isBackground: true,
+      permitKms: () => Promise.resolve(),
+    });
     if (found.kind !== 'found') return undefined;
     const body = parts.bandwidth.throttle(found.body);
     return remote.send({

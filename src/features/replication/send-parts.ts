@@ -226,6 +226,7 @@ async function readPart(
   const found = await objects.get({
     ...source,
     range: `bytes=${start}-${end - 1}`,
+    isBackground: true,
     // The replication rule authorizes the decryption.
     permitKms: () => Promise.resolve(),
   });

@@ -15,7 +15,6 @@
 //   E2. At most EARLY_READS_MAX GETs of a process read speculatively at once.
 //   E3. Shards that are not used are closed, and an error in opening them is ignored.
 
-import { PredastoreError } from '../../base/core/errors.ts';
 import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { Versioned } from '../../metadata/records/commits.ts';
 import { evaluateReadConditions, withoutFutureDate } from '../conditions.ts';
@@ -25,6 +24,7 @@ import type { CachedReads } from './cache/cached-reads.ts';
 import { openDownload } from './download.ts';
 import type { OpenRange } from './open-range.ts';
 import { applyRange, rangeOfPart } from './range-header.ts';
+import { ReadAttempts } from './read-attempts.ts';
 import { FollowedBlobs } from './followed-blobs.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
@@ -38,9 +38,6 @@ export interface ReadContext extends ObjectContext {
   /** Absent if the read cache is turned off. */
   readonly cachedReads?: CachedReads;
 }
-
-/** The maximum number of attempts when the object is replaced during the read. */
-export const READ_TRIES_MAX = 8;
 
 export async function headObject(context: ReadContext, request: GetRequest): Promise<HeadOutcome> {
   const found = await findRecord(context, request);
@@ -57,16 +54,20 @@ export async function getObject(
   running.gets += 1;
   try {
     early = beginEarly(context, request, running.gets);
-    for (let attempt = 1, revision = 0; ; attempt += 1) {
+    const attempts = new ReadAttempts(context.shards, request);
+    for (;;) {
       const finding = findRecord(context, request);
       const found = finding instanceof Promise ? await finding : finding;
       if ('kind' in found) return found;
-      const reading = readFound(context, request, found, early);
-      const outcome = reading instanceof Promise ? await reading : reading;
-      if (outcome.kind !== 'gone') return outcome;
-      if (found.revision === revision || attempt === READ_TRIES_MAX)
-        throw new PredastoreError('shards-unavailable', 'the shards of the object cannot be found');
-      revision = found.revision;
+      try {
+        const reading = readFound(context, request, found, early);
+        const outcome = reading instanceof Promise ? await reading : reading;
+        if (outcome.kind !== 'gone') return outcome;
+      } catch (error) {
+        await attempts.afterFailure(error, found.record);
+        continue;
+      }
+      await attempts.afterGone(found, 'the object');
     }
   } finally {
     running.gets -= 1;

@@ -1,12 +1,11 @@
 // Looks up the source of a copy, evaluates its preconditions and opens it.
 
-import { PredastoreError } from '../../base/core/errors.ts';
 import { evaluateReadConditions } from '../conditions.ts';
 import { isKeyRefusal, unlockObject } from '../customer-key.ts';
 import { findRecord, readAddressOf, type FoundRecord } from './find-record.ts';
 import { FollowedBlobs } from './followed-blobs.ts';
-import { READ_TRIES_MAX } from './get-object.ts';
 import { openRange } from './open-range.ts';
+import { ReadAttempts } from './read-attempts.ts';
 import { copyBytes } from '../transfer-memory.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { ByteRange, OutgoingBody } from '../../base/core/body.ts';
@@ -56,7 +55,8 @@ export async function openSource<R extends { readonly kind: string }>(
   source: CopySource,
   accept: (lengthBytes: number) => R | undefined,
 ): Promise<OpenSource | SourceRefusal | R> {
-  for (let attempt = 0; attempt < READ_TRIES_MAX; attempt += 1) {
+  const attempts = new ReadAttempts(context.shards);
+  for (;;) {
     const found = await findSource(context, source);
     if ('kind' in found) return found;
     await waitForLeases(context, source);
@@ -71,10 +71,15 @@ export async function openSource<R extends { readonly kind: string }>(
     if (isKeyRefusal(cipher)) return { kind: 'source', refusal: cipher };
     await source.admission?.reserveUpload(copyBytes(lengthBytes), lengthBytes);
     const followed = new FollowedBlobs(context, readAddressOf(source), found);
-    const opened = await openRange(context, record.blobs, range, followed);
-    if (opened.kind !== 'open') continue;
+    const opened = await openRange(context, record.blobs, range, followed).catch((error: unknown) =>
+      attempts.afterFailure(error, record),
+    );
+    if (opened === undefined) continue;
+    if (opened.kind === 'gone') {
+      await attempts.afterGone(found, 'the source');
+      continue;
+    }
     const body = opened.read(cipher);
     return { kind: 'open', record, isCurrent: found.isCurrent, body: source.pace?.(body) ?? body };
   }
-  throw new PredastoreError('shards-unavailable', 'the shards of the source cannot be found');
 }

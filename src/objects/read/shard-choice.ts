@@ -32,6 +32,8 @@ export class ShardChoice {
   /** Shards that failed in a hedge, perhaps only because it was one request too many. */
   #failedHedges = NONE;
   #lastFailure: unknown;
+  /** Preferred as the cause of giving up, because the reader may have that node probed again. */
+  #unreachable: unknown;
 
   constructor(context: BlobContext, blob: BlobRecord) {
     this.#context = context;
@@ -99,6 +101,7 @@ export class ShardChoice {
   exclude(index: number, error: unknown): void {
     this.#excluded = new Set(this.#excluded).add(index);
     this.#lastFailure = error;
+    if (errorCodeOf(error) === 'peer-unreachable') this.#unreachable = error;
     this.#report(index, error);
   }
 
@@ -136,7 +139,8 @@ export class ShardChoice {
   giveUp(): 'gone' {
     if (this.#absent.size > 0) return 'gone';
     const code = errorCodeOf(this.#lastFailure) === 'overloaded' ? 'overloaded' : 'shards-unavailable';
-    throw new PredastoreError(code, 'fewer than K shards can be read', this.#lastFailure);
+    const cause = code === 'overloaded' ? this.#lastFailure : (this.#unreachable ?? this.#lastFailure);
+    throw new PredastoreError(code, 'fewer than K shards can be read', cause);
   }
 
   nodeOf(index: number): NodeId {

@@ -109,6 +109,19 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
     return { key, objectHash: this.#objectHash, lengthBytes: shardBytes(this.shape, index), diskKind };
   }
 
+  /** Every node that could hold a shard of this blob. */
+  get candidates(): readonly NodeId[] {
+    return this.#choice.order;
+  }
+
+  /** Whether the write would miss its floor because the shard client refuses calls to some of its nodes. */
+  get lacksNodes(): boolean {
+    const isRefused = (index: number): boolean => this.#context.shards.isRefused(this.#targets.nodeOf(index));
+    if (!this.indices.some(isRefused)) return false;
+    const lost = this.indices.filter((index) => isRefused(index) || this.#choice.surplus.includes(index));
+    return this.#nodes.length - lost.length < this.#layout.floor;
+  }
+
   /** The first node to try for a shard. Undefined if the write skips that node. */
   firstNode(index: number): NodeId | undefined {
     if (this.#choice.surplus.includes(index)) return undefined;

@@ -66,7 +66,12 @@ export async function storeBody<R extends Described>(
   const { blob, digests, nearFull, overflow } = await writeInClass(context, {
     storageClass,
     fullCopy: hasFastReadOption(bucket.settings, 'fullCopy', key),
-    write: (layout) => writeBlob(context, { bucket: bucket.name, key, layout, body, signal, ...keep }, seal),
+    write: (layout) =>
+      writeBlob(
+        context,
+        { bucket: bucket.name, key, layout, body, signal, rechecksNodes: true, ...keep },
+        seal,
+      ),
   });
   return { record: describe([blob], digests), nearFull, overflow };
 }

@@ -13,7 +13,7 @@ import { present } from '../../base/core/assert.ts';
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { errorOf } from '../../base/core/errors.ts';
 import { CELL_BYTES, SHARD_COALESCE_BYTES } from '../../base/core/limits.ts';
-import { BlobShards, type BlobName } from './blob-shards.ts';
+import { BlobShards, type BlobName, type ShardWrite } from './blob-shards.ts';
 import { DigestCheck, type VerifiedDigests } from './digest-check.ts';
 import { shardBytes, type BlobShape } from '../../storage/placement/stripes.ts';
 import { uploadBytes } from '../transfer-memory.ts';
@@ -35,6 +35,8 @@ export interface BlobWrite extends BlobName, NewBlob {
   readonly checksum?: DigestAlgorithm;
   /** Enciphers what is stored; digests are of the plain body. */
   readonly cipher?: ObjectCipher;
+  /** Set for a user's write. Before it fails for nodes that are down, it waits for new probes of them. */
+  readonly rechecksNodes?: boolean;
 }
 
 export interface WrittenBlob {
@@ -76,6 +78,18 @@ function shapeOf({ layout: { k, m }, body }: BlobWrite): BlobShape {
   return { sizeBytes: body.lengthBytes, k, m, cellBytes: CELL_BYTES };
 }
 
+async function placeShards<Write extends ShardWrite>(
+  context: BlobContext,
+  write: BlobWrite,
+  shape: BlobShape,
+): Promise<BlobShards<Write>> {
+  const shards = new BlobShards<Write>(context, write, shape);
+  if (write.rechecksNodes !== true || !shards.lacksNodes) return shards;
+  await context.shards.recheck(shards.candidates);
+  write.signal.throwIfAborted();
+  return new BlobShards(context, write, shape);
+}
+
 /** Chooses the nodes only when the body has arrived, so a slow client holds nothing on them. */
 async function writeSmall(
   context: BlobContext,
@@ -90,7 +104,7 @@ async function writeSmall(
   const run = await readOnlyStripe(shape, sender ?? write.body.bytes, check);
   const digests = await check.finish(write.body.claims());
   write.signal.throwIfAborted();
-  const shards = new BlobShards(context, write, shape);
+  const shards = await placeShards(context, write, shape);
   const encipher = write.cipher?.stream(shards.writeId, 0);
   if (encipher !== undefined) for (const cell of run.data) cell.set(encipher.update(cell));
   context.erasureCode(shape.k, shape.m).encode(run.data, run.columns, run.parity);
@@ -126,7 +140,7 @@ async function writeStreamed(
   const { room, ring } = context;
   if (room !== undefined)
     await room.whenCurrent(ring.poolOf(write.layout), shape.k + shape.m, shardBytes(shape, 0));
-  const shards = new BlobShards<ShardUploadQueue>(context, write, shape);
+  const shards = await placeShards<ShardUploadQueue>(context, write, shape);
   const queues = await Promise.all(shards.indices.map((index) => openQueue(context, shards, index)));
   shards.writes.push(...queues.filter((queue) => queue !== undefined));
   try {

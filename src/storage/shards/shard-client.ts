@@ -121,6 +121,17 @@ export interface ShardClient {
   query(node: NodeId, question: Uint8Array): Promise<Uint8Array>;
   condition(node: NodeId): NodeCondition;
   /**
+   * Whether a call would fail at once: the node is unreachable, has stalled, or is `suspect` and already has
+   * an operation.
+   */
+  isRefused(node: NodeId): boolean;
+  /**
+   * For a caller that would otherwise fail. The last probe of a refused node may be seconds old, so this
+   * probes again those of `nodes` that are refused or `suspect`. It resolves when none is left, at the latest
+   * after PEER_RECHECK_MS, and at once if PEER_RECHECKS_MAX callers wait already.
+   */
+  recheck(nodes: readonly NodeId[]): Promise<void>;
+  /**
    * Whether the node's lost connection is being redialled. Calls are admitted, and wait for the connection.
    */
   isRedialled(node: NodeId): boolean;

@@ -31,13 +31,18 @@ export class CircuitBreaker {
     return this.#condition;
   }
 
+  /** Whether `admit` would refuse now. */
+  get refuses(): boolean {
+    return this.#condition === 'down' || this.#trialRuns;
+  }
+
   /**
    * Asks for permission. A caller that gets `trial` calls `trialEnded` when the operation is over, however it
    * ended.
    */
   admit(): BreakerDecision {
     if (this.#condition === 'up') return 'free';
-    if (this.#condition === 'down' || this.#trialRuns) return 'refused';
+    if (this.refuses) return 'refused';
     this.#trialRuns = true;
     return 'trial';
   }

@@ -65,6 +65,7 @@ export class NodeLink {
   #running = 0;
   #hasStopped = false;
   #questions = 0;
+  #hurriedMs = -Infinity;
   #probing: Promise<void> | undefined;
 
   constructor(settings: NodeLinkSettings) {
@@ -184,8 +185,15 @@ export class NodeLink {
     if (this.#hasStopped) this.#breaker.restarted();
     this.#hasStopped = false;
     this.#connection.returned();
-    this.#waking.abort();
-    this.#waking = new AbortController();
+    this.#endPause();
+  }
+
+  /** Ends the pause before the next probe, at most once in PEER_CHECK_MS. A running probe goes on. */
+  hurry(): void {
+    const nowMs = this.clock.monotonicMs();
+    if (nowMs - this.#hurriedMs < PEER_CHECK_MS) return;
+    this.#hurriedMs = nowMs;
+    this.#endPause();
   }
 
   async close(): Promise<void> {
@@ -194,6 +202,12 @@ export class NodeLink {
     this.#waking.abort();
     await this.#connection.close();
     await this.#probing;
+  }
+
+  #endPause(): void {
+    if (this.#isClosing()) return;
+    this.#waking.abort();
+    this.#waking = new AbortController();
   }
 
   #isClosing(): boolean {

@@ -13,6 +13,7 @@ import type { ByteRange } from '../../../base/core/body.ts';
 import type { DiskChoice } from '../../../base/core/disk-kind.ts';
 import { errorOf } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
+import { PEER_CHECK_MS, PEER_RECHECK_MS, PEER_RECHECKS_MAX } from '../../../base/core/limits.ts';
 import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
 import { getOrCreate } from '../../../base/core/maps.ts';
 import type { ShardKey, ShardOnDisks } from '../../../base/core/shard-key.ts';
@@ -61,6 +62,8 @@ interface RemoteNode {
   readonly peer: RemotePeer;
 }
 
+const RECHECK_POLL_MS = PEER_CHECK_MS / 2;
+
 const UNUSED: PeerJudgement = {
   condition: 'up',
   fault: undefined,
@@ -81,6 +84,8 @@ class NodeShardClient implements ShardClient {
     hdd: new Map<NodeId, PeerLatency>(),
   };
   readonly #unsubscribe: readonly ((() => void) | undefined)[];
+  /** How many callers wait in `recheck`. */
+  #rechecks = 0;
   #closed = false;
 
   constructor(options: ShardClientOptions) {
@@ -168,6 +173,26 @@ class NodeShardClient implements ShardClient {
   condition(node: NodeId): NodeCondition {
     if (this.isLocal(node)) return 'up';
     return this.#nodes.get(node)?.link.condition ?? 'up';
+  }
+
+  isRefused(node: NodeId): boolean {
+    return this.#nodes.get(node)?.link.judge.breaker.refuses ?? false;
+  }
+
+  async recheck(nodes: readonly NodeId[]): Promise<void> {
+    if (this.#rechecks >= PEER_RECHECKS_MAX) return;
+    const links = nodes.flatMap((node) => this.#nodes.get(node)?.link ?? []);
+    this.#rechecks += 1;
+    try {
+      for (let waitedMs = 0; waitedMs < PEER_RECHECK_MS && !this.#closed; waitedMs += RECHECK_POLL_MS) {
+        const doubtful = links.filter(({ judge }) => judge.breaker.condition !== 'up');
+        if (doubtful.length === 0) return;
+        for (const link of doubtful) link.hurry();
+        await this.#options.clock.sleep(RECHECK_POLL_MS);
+      }
+    } finally {
+      this.#rechecks -= 1;
+    }
   }
 
   isRedialled(node: NodeId): boolean {

@@ -43,6 +43,8 @@ export function tracedShards(tracer: Tracer, shards: ShardClient): ShardClient {
     remove: (node, keys) => shards.remove(node, keys),
     query: (node, question) => shards.query(node, question),
     condition: (node) => shards.condition(node),
+    isRefused: (node) => shards.isRefused(node),
+    recheck: (nodes) => shards.recheck(nodes),
     pace: (node, disks) => shards.pace(node, disks),
     isRedialled: (node) => shards.isRedialled(node),
     judgement: (node) => shards.judgement(node),

@@ -1,9 +1,12 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { PredastoreError } from '../../../../src/base/core/errors.ts';
 import {
+  PEER_CHECK_MS,
   PEER_OPEN_TIMEOUT_MS,
   PEER_PROBE_MAX_MS,
   PEER_PROBE_MS,
+  PEER_RECHECK_MS,
+  PEER_RECHECKS_MAX,
   SHARD_IDLE_TIMEOUT_MS,
   SHARD_OPERATIONS_PER_NODE_MAX,
 } from '../../../../src/base/core/limits.ts';
@@ -84,6 +87,57 @@ test('probes of a dead node back off up to a maximum interval', async () => {
   const probes = target.dials - before;
   expect(probes).toBeGreaterThanOrEqual(Math.floor(60_000 / PEER_PROBE_MAX_MS));
   expect(probes).toBeLessThanOrEqual(20);
+});
+
+test('a caller that needs a node that is back does not wait for its regular probe', async () => {
+  const target = await startHonest();
+  await target.die();
+  await expect(read(target)).rejects.toMatchObject({ code: 'peer-unreachable' });
+  await target.clock.advance(60_000);
+  await target.listen();
+  expect(await failure(target, target.client.recheck([HOSTILE]), 2 * PEER_CHECK_MS)).toBe('ok');
+  expect(target.client.condition(HOSTILE)).toBe('up');
+  await read(target);
+});
+
+test('a node counts as refused while it is down, and while a suspect one has an operation', async () => {
+  const target = await startHonest();
+  await target.die();
+  await expect(read(target)).rejects.toMatchObject({ code: 'peer-unreachable' });
+  expect(target.client.isRefused(HOSTILE)).toBe(true);
+  await target.listen();
+  await target.clock.advance(PEER_PROBE_MS);
+  expect([target.client.condition(HOSTILE), target.client.isRefused(HOSTILE)]).toEqual(['suspect', false]);
+  const trial = read(target);
+  expect(target.client.isRefused(HOSTILE)).toBe(true);
+  await trial;
+  expect(target.client.isRefused(HOSTILE)).toBe(false);
+});
+
+test('callers that need a dead node share its probes, and their wait ends', async () => {
+  const target = await startHonest();
+  await target.die();
+  await expect(read(target)).rejects.toMatchObject({ code: 'peer-unreachable' });
+  const before = target.dials;
+  const waits: Promise<void>[] = [];
+  for (let caller = 0; caller < 100; caller += 1) {
+    waits.push(target.client.recheck([HOSTILE]));
+    await target.clock.advance(10);
+  }
+  expect(await failure(target, Promise.all(waits), PEER_RECHECK_MS)).toBe('ok');
+  expect(target.dials - before).toBeLessThanOrEqual((1_000 + PEER_RECHECK_MS) / PEER_CHECK_MS + 1);
+  expect(target.client.condition(HOSTILE)).toBe('down');
+});
+
+test('only a limited number of callers wait for a dead node', async () => {
+  const target = await startHonest();
+  await target.die();
+  await expect(read(target)).rejects.toMatchObject({ code: 'peer-unreachable' });
+  const waits = Array.from({ length: PEER_RECHECKS_MAX }, () => target.client.recheck([HOSTILE]));
+  expect(await failure(target, target.client.recheck([HOSTILE]), 0)).toBe('ok');
+  expect(await failure(target, Promise.race(waits), 0)).toBe('pending');
+  expect(await failure(target, Promise.all(waits), PEER_RECHECK_MS)).toBe('ok');
+  expect(await failure(target, target.client.recheck([HOSTILE]), 0)).toBe('pending');
 });
 
 test('a node without an address is down', async () => {
