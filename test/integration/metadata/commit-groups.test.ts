@@ -12,6 +12,7 @@ import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { someBucket, someObject } from '../../support/sample-records.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
+import { TestClock } from '../../support/test-clock.ts';
 import { until } from '../../support/until.ts';
 
 const KEYS = 16;
@@ -80,7 +81,10 @@ describe.each([
   beforeAll(async () => {
     singlesMax = inFlight;
     nats = await startNats({ servers });
-    plane = (await planes.open(nats.urls, 1)).plane;
+    // After slow syncs the queue gathers commits, and forms other groups (commit-gathering.test.ts). With a
+    // clock that stands still, no sync seems slow.
+    const clock = new TestClock({ startMs: Date.now(), hasRealTimers: true });
+    plane = (await planes.open(nats.urls, 1, undefined, { clock })).plane;
     other = (await planes.open(nats.urls, 2)).plane;
   }, 60_000);
   beforeEach(async () => {
