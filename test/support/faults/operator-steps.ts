@@ -157,10 +157,10 @@ async function returnAfterDays(context: StepContext): Promise<void> {
   await cluster.truncateStream(WAIT_LIMIT_MS, true);
   await cluster.clocks.setAhead(node, DAYS_AWAY * 24 * HOUR_MS);
   await cluster.launch(node);
-  await operator.untilCaughtUp();
+  await operator.untilProtectedWithWrongClock(node);
   await clients.overwriteThrough(node);
   await pause(RECLAIMED_MS);
-  await operator.untilCaughtUp();
+  await operator.untilProtectedWithWrongClock(node);
   await cluster.stop(node);
   await cluster.clocks.setAhead(node, 0);
   await cluster.launch(node);

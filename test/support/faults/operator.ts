@@ -84,6 +84,20 @@ export class Operator {
     return this.#until('predastore status --caught-up', look);
   }
 
+  /**
+   * A node with a wrong clock is not ready, so the cluster never counts as caught up. This waits until
+   * `status` says so, and also that the cluster tolerates a failure, for which that node needs its shards.
+   */
+  untilProtectedWithWrongClock(node: number): Promise<void> {
+    const expected = [`Node ${node} is not ready: its clock is`, 'tolerates 1 node failure'];
+    const look = async (): Promise<string | undefined> => {
+      this.checker?.checkProtection();
+      const { isOk, text } = await this.cluster.predastore('status', '--caught-up');
+      return !isOk && expected.every((part) => text.includes(part)) ? undefined : text;
+    };
+    return this.#until(`the report of the clock of node ${node}`, look);
+  }
+
   /** Has a node read all its shards. Until then no command can know of a corrupt shard. */
   async scrub(node: number): Promise<void> {
     const calls = await NodeCalls.connect(new ClusterAccess(this.cluster.cluster), WAIT_LIMIT_MS);
