@@ -22,6 +22,7 @@ export const PROFILES = {
   loopback: { delayMs: 0, jitterMs: 0, loss: 0, bytesPerSecond: Infinity },
   lan: { delayMs: 1, jitterMs: 0, loss: 0, bytesPerSecond: 1000 * MBIT },
   wan: { delayMs: 25, jitterMs: 5, loss: 0.001, bytesPerSecond: 100 * MBIT },
+  intercontinental: { delayMs: 150, jitterMs: 5, loss: 0.001, bytesPerSecond: 100 * MBIT },
   lteDegraded: { delayMs: 50, jitterMs: 15, loss: 0.05, bytesPerSecond: 1 * MBIT },
   satcom: { delayMs: 300, jitterMs: 25, loss: 0.02, bytesPerSecond: 0.5 * MBIT },
 } as const satisfies Record<string, LinkProfile>;
