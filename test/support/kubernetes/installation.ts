@@ -64,7 +64,12 @@ export function setDocumentedValues(heading: string): void {
 /** Ends these pods within seconds. Their successors stay pending until `startPods` or `startAllPods`. */
 export async function stopPods(...ordinals: number[]): Promise<void> {
   await kubectl('cordon', MACHINE);
-  await kubectl('delete', 'pod', '--grace-period=1', ...ordinals.map((ordinal) => `predastore-${ordinal}`));
+  const uidsOf = () => Promise.all(ordinals.map(async (ordinal) => (await podOf(ordinal)).metadata.uid));
+  const before = await uidsOf();
+  // The wait of kubectl can miss a deletion if a successor takes the name at once, and then never ends.
+  const names = ordinals.map((ordinal) => `predastore-${ordinal}`);
+  await kubectl('delete', 'pod', '--grace-period=1', '--wait=false', ...names);
+  await eventually(async () => (await uidsOf()).every((uid) => !before.includes(uid)));
 }
 
 export async function startPods(...ordinals: number[]): Promise<void> {
