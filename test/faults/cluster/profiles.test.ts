@@ -1,6 +1,6 @@
 // What links of the field do to a cluster: every link between its nodes is shaped, one profile after the
 // other, under clients that check every byte. Long form only (`make test-faults`). It prints the
-// times of the requests, and docs/reference/availability.md states the longest round trip that works.
+// times of the requests, and docs/reference/availability.md states the supported round trip.
 
 import { writeFile } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';

@@ -66,7 +66,7 @@ export async function stopPods(...ordinals: number[]): Promise<void> {
   await kubectl('cordon', MACHINE);
   const uidsOf = () => Promise.all(ordinals.map(async (ordinal) => (await podOf(ordinal)).metadata.uid));
   const before = await uidsOf();
-  // The wait of kubectl can miss a deletion if a successor takes the name at once, and then never ends.
+  // kubectl's own wait can go on for minutes after successors have taken the names.
   const names = ordinals.map((ordinal) => `predastore-${ordinal}`);
   await kubectl('delete', 'pod', '--grace-period=1', '--wait=false', ...names);
   await eventually(async () => (await uidsOf()).every((uid) => !before.includes(uid)));

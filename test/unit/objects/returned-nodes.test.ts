@@ -1,4 +1,5 @@
-// A node whose link has just returned still counts the others as down. No request of a user fails for that.
+// A node whose link has just returned still counts the others as down. GETs, uploads and copied parts have
+// them probed again before they fail.
 
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
