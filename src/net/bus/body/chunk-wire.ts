@@ -7,8 +7,8 @@
 // Invariants:
 //   W1. Chunks and the library's messages never interleave on the socket. Chunks are written in the order of
 //       the `send` calls, and before any message published later.
-//   W2. The fast path is unavailable if other code in the process has connected with its own transport.
-//       `send` then returns false and chunks arrive through the subscription, which is slower but equivalent.
+//   W2. Every attempt to connect uses this module's transport, even if other code in the process uses the
+//       library too. Only this transport checks a server before the credentials are sent.
 //   W3. A sent chunk returns to `bodyBuffers` when the socket has written it. An ack would not do:
 //       a peer that sends one early would receive the bytes of the buffer's next user.
 //   W4. The next read reuses the memory of the last, so no listener of the socket may keep its bytes.
@@ -18,6 +18,7 @@ import { checkServerIdentity, type PeerCertificate, type TLSSocket, type TlsOpti
 
 import {
   NatsConnectionImpl,
+  ProtocolHandler,
   setTransportFactory,
   type NatsConnection,
   type NodeConnectionOptions,
@@ -256,9 +257,30 @@ async function* paced(reads: AsyncIterable<Uint8Array>, pacer: ReadPacer): Async
   }
 }
 
-/** `connect` of the library, with a chunk wire where one is given. */
-export function connectWired(options: WiredOptions, wire?: ChunkWire): Promise<NatsConnection> {
+function installTransport(): void {
   setTransportFactory({ factory: () => new WiredTransport(), dnsResolveFn: nodeResolveHost });
+}
+
+/**
+ * The library has one transport factory for the process, which every `connect` replaces. `dial` uses it
+ * before its first pause, so no other code can come in between.
+ */
+class WiredProtocol extends ProtocolHandler {
+  override dial(server: Parameters<ProtocolHandler['dial']>[0]): Promise<void> {
+    installTransport();
+    return super.dial(server);
+  }
+}
+
+/** `connect` of the library, with a chunk wire where one is given. */
+export async function connectWired(options: WiredOptions, wire?: ChunkWire): Promise<NatsConnection> {
+  // The library also parses the servers' URLs by the rules of the transport.
+  installTransport();
   const wired: WiredOptions = wire === undefined ? options : { ...options, chunkWire: wire };
-  return NatsConnectionImpl.connect(wired);
+  // The constructor is private, and the library's own `connect` takes no protocol handler.
+  const nats = Reflect.construct(NatsConnectionImpl, [wired]) as NatsConnectionImpl;
+  const protocol = new WiredProtocol(nats.options, nats);
+  await protocol.dialLoop();
+  nats.protocol = protocol;
+  return nats as NatsConnection;
 }

@@ -1,6 +1,7 @@
 // The short way of chunks over a real server: beside the library's own messages, and again after a reconnect.
 
 import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
+import { connect } from '@nats-io/transport-node';
 
 import { bodyBuffers } from '../../../../src/base/core/buffer-pool.ts';
 import type { ChunkPiece } from '../../../../src/net/bus/body/chunk-filter.ts';
@@ -55,6 +56,20 @@ test('chunks are sent and received in order among other messages, also after a s
     await connection.close();
   }
   expect(wire.send(`${BASE}a`, 'r.3', Buffer.from('late'))).toBe(false);
+});
+
+test('every server is checked, also if the application opens connections of its own', async () => {
+  let checks = 0;
+  const servers = [...nats.urls];
+  const checked = connectWired({ servers, reconnectTimeWait: 50, checkServer: () => void (checks += 1) });
+  const [connection, own] = await Promise.all([checked, connect({ servers })]);
+  try {
+    expect(checks).toBe(1);
+    await connection.reconnect();
+    await until(() => checks === 2);
+  } finally {
+    await Promise.all([connection.close(), own.close()]);
+  }
 });
 
 test('the buffer of a chunk is reused, but only after the socket has written it', async () => {
