@@ -19,7 +19,7 @@ import { backoffMs } from '../../../base/platform/random.ts';
 import type { BusConnection } from '../connection.ts';
 import { StreamQueue } from '../stream-queue.ts';
 import { StreamAdmin, type LateStreamSettings, type StreamState } from './stream-admin.ts';
-import { StreamClient } from './stream-client.ts';
+import { StreamClient, unreadable } from './stream-client.ts';
 import type { LeaseStore } from '../../../base/platform/kv-lease.ts';
 
 const RETRY_BASE_MS = 20;
@@ -213,15 +213,22 @@ export function leaseStore(values: Pick<KvBucket, 'read' | 'write'>, key: string
 
 /** `Kvm.open` sends no request, so it never creates or changes a bucket. Direct gets could be stale. */
 export async function getFromLeader(
-  { nats }: BusConnection,
+  connection: BusConnection,
   bucket: string,
   key: string,
   timeout: number,
 ): Promise<KvEntry | null> {
-  const kv = await new Kvm(jetstream(nats, { timeout, checkAPI: false })).open(bucket, {
+  const kv = await new Kvm(jetstream(connection.nats, { timeout, checkAPI: false })).open(bucket, {
     allow_direct: false,
   });
-  return kv.get(key);
+  const entry = await kv.get(key);
+  if (entry !== null) return entry;
+  // The library also returns null if the server cannot read the message (stream-client.ts).
+  const subject = `$KV.${bucket}.${key}`;
+  const presence = await new StreamClient(connection, `KV_${bucket}`).presence(subject, timeout);
+  if (presence.kind === 'none') return null;
+  const reason = presence.kind === 'present' ? unreadable(subject) : presence.reason;
+  throw new PredastoreError('metadata-unavailable', reason);
 }
 
 /** Repeats `attempt` while it resolves with the reason of a failure, for at most `limitMs`. */

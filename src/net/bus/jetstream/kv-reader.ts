@@ -23,6 +23,7 @@ import type { Logger } from '../../../base/platform/log.ts';
 import { backoffMs } from '../../../base/platform/random.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import { StreamAdmin, type StreamState } from './stream-admin.ts';
+import { StreamClient } from './stream-client.ts';
 import { StreamSession } from './stream-session.ts';
 import { getFromLeader, withKvRetry, type KvContext } from './kv-bucket.ts';
 
@@ -74,12 +75,15 @@ export class KvReader {
     matches: (value: Uint8Array) => boolean,
   ): Promise<number | undefined> {
     if (!isKey(key)) return undefined;
-    for (let seq = 1, revisions = 0; revisions < HISTORY_MAX; revisions += 1) {
-      const next = { seq, next_by_subj: `$KV.${bucket}.${key}` };
-      const message = await this.#message(bucket, next);
-      if (message === null) break;
-      if (matches(message.data)) return message.time.getTime();
-      seq = message.seq + 1;
+    const client = new StreamClient(this.#options.connection, `KV_${bucket}`);
+    for (let sequence = 1, revisions = 0; revisions < HISTORY_MAX; revisions += 1) {
+      const outcome = await withKvRetry(this.#options, bucket, READ_TIMEOUT_MS, async (timeoutMs) => {
+        const next = await client.next(`$KV.${bucket}.${key}`, sequence, timeoutMs);
+        return next.kind === 'unanswered' && next.withoutStream !== true ? next.reason : next;
+      });
+      if (outcome.kind !== 'message') break;
+      if (matches(outcome.message.payload)) return outcome.message.storedMs;
+      sequence = outcome.message.sequence + 1;
     }
     return undefined;
   }

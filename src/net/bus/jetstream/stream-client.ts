@@ -10,6 +10,8 @@
 //   2. Only the stream leader answers reads. JetStream guarantees this for STREAM.MSG.GET, and `info` rejects
 //      any other response to STREAM.INFO. While a stream has no leader, each replica responds with its own
 //      state, which can lack old acknowledged writes (30,000 messages on one replica that was catching up).
+//   3. The server also answers "no message found" if it cannot read a file. `none` therefore requires that
+//      STREAM.INFO, which counts subjects from an index in memory, agrees.
 
 import { JetStreamApiError, type StreamInfo } from '@nats-io/jetstream';
 import { headers, type MsgHdrs } from '@nats-io/transport-node';
@@ -88,6 +90,8 @@ export interface LastMessage {
 export type LastOutcome =
   { readonly kind: 'message'; readonly message: LastMessage } | { readonly kind: 'none' } | Unanswered;
 
+export type PresenceOutcome = { readonly kind: 'present' } | { readonly kind: 'none' } | Unanswered;
+
 export type InfoOutcome = { readonly kind: 'info'; readonly info: StreamInfo } | Unanswered;
 
 export type ExtentOutcome =
@@ -112,6 +116,9 @@ interface SendOptions {
   readonly lines?: MsgHdrs | undefined;
   readonly isExpired?: (() => boolean) | undefined;
 }
+
+type MessageQuery =
+  { readonly last_by_subj: string } | { readonly seq: number; readonly next_by_subj: string };
 
 interface ApiError {
   readonly code: number;
@@ -275,12 +282,24 @@ export class StreamClient {
 
   /** The last message of a subject, from the leader. */
   last(subject: string, timeoutMs: number): Promise<LastOutcome> {
-    return this.#get(`{"last_by_subj":${JSON.stringify(subject)}}`, timeoutMs);
+    return this.#read(subject, { last_by_subj: subject }, timeoutMs, () => this.presence(subject, timeoutMs));
   }
 
   /** The first message of a subject at or after `sequence` that the stream still has, from the leader. */
   next(subject: string, sequence: number, timeoutMs: number): Promise<LastOutcome> {
-    return this.#get(`{"seq":${sequence},"next_by_subj":${JSON.stringify(subject)}}`, timeoutMs);
+    return this.#read(subject, { seq: sequence, next_by_subj: subject }, timeoutMs, async () => {
+      const last = await this.last(subject, timeoutMs);
+      if (last.kind !== 'message') return last;
+      return last.message.sequence < sequence ? { kind: 'none' } : { kind: 'present' };
+    });
+  }
+
+  /** Whether the leader has a message of a subject. It reads no file to answer. */
+  async presence(subject: string, timeoutMs: number): Promise<PresenceOutcome> {
+    const outcome = await this.info(timeoutMs, subject);
+    if (outcome.kind === 'unanswered') return outcome;
+    const { subjects = {} } = outcome.info.state;
+    return Object.keys(subjects).length === 0 ? { kind: 'none' } : { kind: 'present' };
   }
 
   /**
@@ -300,8 +319,23 @@ export class StreamClient {
     return reply?.success === true ? { kind: 'thinned' } : { kind: 'unanswered', reason: 'malformed answer' };
   }
 
-  async #get(query: string, timeoutMs: number): Promise<LastOutcome> {
-    const answer = await this.#request(this.#getSubject, Buffer.from(query), timeoutMs);
+  /** Reads a second time if the message exists after all, because it may have been appended meanwhile. */
+  async #read(
+    subject: string,
+    query: MessageQuery,
+    timeoutMs: number,
+    verify: () => Promise<PresenceOutcome>,
+  ): Promise<LastOutcome> {
+    const first = await this.#get(query, timeoutMs);
+    if (first.kind !== 'none') return first;
+    const presence = await verify();
+    if (presence.kind !== 'present') return presence;
+    const second = await this.#get(query, timeoutMs);
+    return second.kind === 'none' ? { kind: 'unanswered', reason: unreadable(subject) } : second;
+  }
+
+  async #get(query: MessageQuery, timeoutMs: number): Promise<LastOutcome> {
+    const answer = await this.#request(this.#getSubject, Buffer.from(JSON.stringify(query)), timeoutMs);
     if (!Buffer.isBuffer(answer)) return answer;
     const reply = parseReply(answer) as MessageReply | undefined;
     if (reply?.error?.err_code === NO_MESSAGE_FOUND) return { kind: 'none' };
@@ -373,6 +407,11 @@ export class StreamClient {
       this.#waiting.delete(end);
     }
   }
+}
+
+/** The reason for a message that the leader counts but does not return. */
+export function unreadable(subject: string): string {
+  return `the NATS server has a message of ${subject}, but cannot read it`;
 }
 
 function headersOf(message: OutgoingMessage): MsgHdrs | undefined {
