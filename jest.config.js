@@ -16,6 +16,8 @@ for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete
 delete process.env.NODE_EXTRA_CA_CERTS;
 delete process.env.SSL_CERT_FILE;
 Object.assign(process.env, {
+  // Nodes often run in a local zone, on which no result may depend. This one is 9.5 hours behind UTC.
+  TZ: 'Pacific/Marquesas',
   // For test/support/shared-cluster.ts.
   TEST_RUN_ID: randomUUID(),
   ...Object.fromEntries(PROXIES.flatMap((name) => [name, name.toUpperCase()]).map((name) => [name, NOWHERE])),

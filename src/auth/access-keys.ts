@@ -33,6 +33,7 @@ import { parseKeyPolicy } from './policy/key-scope.ts';
 import { accountCaller } from './policy/principal.ts';
 import type { SecretCipher } from './secret-cipher.ts';
 import { isFutureStamp } from '../base/core/time-stamps.ts';
+import { isoTimeMs } from '../base/core/time-text.ts';
 
 export interface AccessKeyRecords {
   /** Returns synchronously if the local view shows the key as active. */
@@ -143,7 +144,7 @@ export class AccessKeys implements CredentialSource, IdentitySource {
     const [userName, userId] = record.iam === undefined ? [id, id] : [record.name, userIdOf(record)];
     const arns = [principalArnOf(account, userName)];
     const caller = { accountId: account, arns, actsAsAccount: policy === undefined };
-    const expiry = expires !== undefined && { keyExpiresMs: Date.parse(expires) };
+    const expiry = expires !== undefined && { keyExpiresMs: isoTimeMs(expires) };
     const ofIam = record.iam && {
       tags: record.iam.tags,
       isFromUserAdd: record.iam.policies.some(({ name }) => name === USER_POLICY_NAME),
@@ -158,9 +159,9 @@ export class AccessKeys implements CredentialSource, IdentitySource {
   #hasExpired({ created, expires, holder, derived }: AccessKeyRecord, heldMs: number): boolean {
     if (expires === undefined) return false;
     const nowMs = this.#options.nowMs();
-    if (Date.parse(expires) <= nowMs - heldMs) return true;
+    if (isoTimeMs(expires) <= nowMs - heldMs) return true;
     // A key that a session created while the clock was ahead would outlast the limit of its role.
-    return (holder ?? derived?.role) !== undefined && isFutureStamp(Date.parse(created), nowMs);
+    return (holder ?? derived?.role) !== undefined && isFutureStamp(isoTimeMs(created), nowMs);
   }
 
   #credential(record: AccessKeyRecord, heldMs: number): Credential | undefined {

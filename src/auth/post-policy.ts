@@ -5,6 +5,7 @@
 
 import { deniedBecause, S3Error } from '../contracts/s3-errors.ts';
 import { decodeText, lowerCased, trimmed } from '../base/core/text.ts';
+import { zonedTimeMs } from '../base/core/time-text.ts';
 import { isObject } from '../contracts/stored-fields.ts';
 
 type Match = 'eq' | 'starts-with';
@@ -31,7 +32,6 @@ const UNCOVERED_FIELDS: ReadonlySet<string> = new Set([
 /** With line breaks, as many encoders put them in. */
 const BASE64 = /^[A-Za-z0-9+/\t\r\n ]*={0,2}[\t\r\n ]*$/;
 const IGNORED_PREFIX = 'x-ignore-';
-const EXPIRATION_PATTERN = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?Z$/;
 
 /** Reads the `policy` field of a form. With `isLenient`, it accepts what MinIO accepts. */
 export function parsePostPolicy(base64: string, isLenient = false): PostPolicy {
@@ -53,8 +53,7 @@ export function parsePostPolicy(base64: string, isLenient = false): PostPolicy {
 function expirationMs(expiration: unknown, allowsOffset: boolean): number {
   if (expiration === undefined) throw invalid('Policy missing expiration.');
   if (typeof expiration !== 'string') throw invalid('Invalid JSON.');
-  const shape = allowsOffset ? expiration.replace(/[+-]\d\d:\d\d$/, 'Z') : expiration;
-  const expiresMs = EXPIRATION_PATTERN.test(shape) ? Date.parse(expiration) : Number.NaN;
+  const expiresMs = allowsOffset || expiration.endsWith('Z') ? zonedTimeMs(expiration) : Number.NaN;
   if (Number.isNaN(expiresMs)) throw invalid(`Invalid 'expiration' value: '${expiration}'`);
   return expiresMs;
 }

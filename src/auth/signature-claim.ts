@@ -3,6 +3,7 @@
 
 import { deniedBecause, invalidArgument, invalidRequest, S3Error } from '../contracts/s3-errors.ts';
 import { lowerCased, trimmed } from '../base/core/text.ts';
+import { httpTimeMs, zonedTimeMs } from '../base/core/time-text.ts';
 
 /** A request as it came over the wire. */
 export interface ReceivedRequest {
@@ -90,7 +91,7 @@ let lastTimestamp = { text: '', parsed: Number.NaN };
 export function parseTimestamp(text: string): number | undefined {
   if (text !== lastTimestamp.text) {
     if (!TIMESTAMP_PATTERN.test(text)) return undefined;
-    lastTimestamp = { text, parsed: Date.parse(text.replace(TIMESTAMP_PATTERN, '$1-$2-$3T$4:$5:$6Z')) };
+    lastTimestamp = { text, parsed: zonedTimeMs(text.replace(TIMESTAMP_PATTERN, '$1-$2-$3T$4:$5:$6Z')) };
   }
   const { parsed } = lastTimestamp;
   return Number.isNaN(parsed) ? undefined : parsed;
@@ -147,14 +148,14 @@ function signingTime(headers: ReadonlyMap<string, string>): { timestamp: string;
   const given = amzDate ?? headers.get('date') ?? '';
   const signedAtMs = parseTimestamp(given);
   if (signedAtMs !== undefined) return { timestamp: given, signedAtMs };
-  const httpDate = amzDate === undefined ? Date.parse(given) : Number.NaN;
+  const httpDate = amzDate === undefined ? httpTimeMs(given) : Number.NaN;
   if (Number.isNaN(httpDate)) throw withoutTime();
   return { timestamp: basicTimestamp(httpDate), signedAtMs: httpDate };
 }
 
 /** Parses the time of a version 2 request, in either format, to milliseconds since 1970. */
 export function signingTimeMs(text: string): number {
-  const timeMs = parseTimestamp(text) ?? Date.parse(text);
+  const timeMs = parseTimestamp(text) ?? httpTimeMs(text);
   // S3 has no times before 1970.
   if (Number.isNaN(timeMs) || timeMs < 0) throw withoutTime();
   return timeMs;

@@ -15,6 +15,7 @@ import type { AccessKeyRecord } from '../contracts/records.ts';
 import { invalidRequest, S3Error } from '../contracts/s3-errors.ts';
 import { assumedRoleArn } from '../contracts/sessions.ts';
 import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, BUCKET_POLICY_BYTES_MAX } from '../base/core/limits.ts';
+import { isoTimeMs } from '../base/core/time-text.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import type { AccessKeyTable } from '../metadata/tables/key-tables.ts';
 import { adminDescendantsOf, descendantsOf, newKeyId, newSecret, type AdminOrigin } from './key-lineage.ts';
@@ -88,7 +89,7 @@ export class AccessKeyChanges {
     const all = this.#parts.keys.list();
     const stateOf = (record: AccessKeyRecord): Partial<Description> => {
       const expires = record.derived && this.#parts.keyExpiry(record);
-      const hasExpired = expires !== undefined && Date.parse(expires) <= this.#parts.clock.nowMs();
+      const hasExpired = expires !== undefined && isoTimeMs(expires) <= this.#parts.clock.nowMs();
       const user = record.derived && this.#parts.keys.get(record.derived.user);
       return {
         ...(isFirstKeyOf(record, user) && user.iam !== undefined && { user_name: user.name }),
@@ -201,7 +202,7 @@ export class AccessKeyChanges {
 
   #expiry(text: string): string {
     if (text === '') return '';
-    const endMs = Date.parse(text);
+    const endMs = isoTimeMs(text);
     if (!(endMs > this.#parts.clock.nowMs()))
       throw invalidRequest(`${text} is no time to come; write it like 2027-01-31T00:00:00Z`);
     return new Date(endMs).toISOString();
@@ -226,7 +227,7 @@ function limitedBySession(key: AccessKeyRecord, { expires: latest, holder }: Ses
       'A session cannot create a key that has the admin API. Limit the key, or use another account.',
     );
   const expires =
-    key.expires !== undefined && Date.parse(key.expires) < Date.parse(latest) ? key.expires : latest;
+    key.expires !== undefined && isoTimeMs(key.expires) < isoTimeMs(latest) ? key.expires : latest;
   return { ...key, expires, ...(holder !== undefined && { holder }) };
 }
 

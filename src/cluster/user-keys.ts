@@ -22,6 +22,7 @@ import type { AccessKeyRecord } from '../contracts/records.ts';
 import { deniedBecause, invalidRequest, S3Error } from '../contracts/s3-errors.ts';
 import { SESSION_ID_PREFIX, type AssumedRole } from '../contracts/sessions.ts';
 import { ACCESS_KEYS_MAX } from '../base/core/limits.ts';
+import { isoTimeMs } from '../base/core/time-text.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import type { AccessKeyTable } from '../metadata/tables/key-tables.ts';
 import type { KeyCaller, KeysOfUser, UserKey, UserKeyStore } from '../s3/service/user-key-store.ts';
@@ -113,8 +114,7 @@ export class UserKeys implements UserKeyStore {
       newest === undefined || createsAnother ? undefined : cipher.decrypt(newest.id, newest.secret);
     if (newest !== undefined && secret !== undefined) {
       // A node whose clock was ahead may have dated the key in the future.
-      const isRecent =
-        Math.abs(time.latestMs() - Date.parse(newest.created)) < SECRET_REPEAT_MINUTES * 60_000;
+      const isRecent = Math.abs(time.latestMs() - isoTimeMs(newest.created)) < SECRET_REPEAT_MINUTES * 60_000;
       return { id: newest.id, isNew: false, ...(isRecent && { secret }) };
     }
     const key = await this.#create({ ...userOfOperator(record), origin }, async () => {
@@ -177,7 +177,7 @@ export class UserKeys implements UserKeyStore {
     const user = key.derived && this.#parts.keys.get(key.derived.user);
     return [key.expires, isFirstKeyOf(key, user) ? user.expires : undefined, this.roleKeyExpiry(key)]
       .filter((time) => time !== undefined)
-      .sort((a, b) => Date.parse(a) - Date.parse(b))[0];
+      .sort((a, b) => isoTimeMs(a) - isoTimeMs(b))[0];
   };
 
   #expiryOf(key: RoleKey, members: RoleTables['members']): string | undefined {
@@ -234,7 +234,7 @@ export class UserKeys implements UserKeyStore {
     const user = personIn(role, ['key', source.user, sessionName]);
     const derived = { user, ...lineageAfter(id, source), role };
     if (expires === undefined) return { derived };
-    return Date.parse(expires) > time.latestMs() ? { derived, expires } : undefined;
+    return isoTimeMs(expires) > time.latestMs() ? { derived, expires } : undefined;
   }
 
   #isOf({ account, derived }: User, record: AccessKeyRecord): boolean {
@@ -296,7 +296,7 @@ export class UserKeys implements UserKeyStore {
       .filter(
         (key) =>
           key.derived?.userSecret === undefined &&
-          this.#hasEndedBy(key, time.earliestMs(Date.parse(key.created))),
+          this.#hasEndedBy(key, time.earliestMs(isoTimeMs(key.created))),
       );
     await removeKeys(keys, ended.slice(0, PURGED_KEYS_MAX));
   }

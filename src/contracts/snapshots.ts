@@ -2,6 +2,7 @@
 
 import type { SnapshotHold } from './snapshot-holds.ts';
 import { count, fields, is, list, text, that, type Check } from './stored-fields.ts';
+import { isoTimeMs } from '../base/core/time-text.ts';
 
 /** Numbers are stored in four bytes. */
 export const SNAPSHOT_NUMBER_MAX = 2 ** 32 - 1;
@@ -54,7 +55,7 @@ export interface StoredSnapshot extends SnapshotRecord {
 }
 
 const yes: Check<true> = is((value) => value === true);
-const time = that(text, (value) => !Number.isNaN(Date.parse(value)));
+const time = that(text, (value) => !Number.isNaN(isoTimeMs(value)));
 const hold = fields({ untilMs: count }, { limitMs: count });
 
 export const snapshotFields = fields(

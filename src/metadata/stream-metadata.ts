@@ -12,6 +12,7 @@ import type { UsageTable } from '../contracts/usage.ts';
 import { PredastoreError } from '../base/core/errors.ts';
 import { METADATA_RETRY_TIMEOUT_MS } from '../base/core/limits.ts';
 import type { ShardKey } from '../base/core/shard-key.ts';
+import { isoTimeMs } from '../base/core/time-text.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import { supervise } from '../base/platform/task.ts';
 import { BlobLedger } from './ledger/blob-ledger.ts';
@@ -347,7 +348,7 @@ export class StreamMetadata {
   /** The field `at` of an embedded record that is written now; undefined before cluster version 5. */
   get writePosition(): readonly [streamMs: number, position: number] | undefined {
     const { view, feed } = this.#parts;
-    const streamMs = Date.parse(view.stream);
+    const streamMs = isoTimeMs(view.stream);
     if (this.members.clusterVersion < VERSION_5 || Number.isNaN(streamMs)) return undefined;
     return [streamMs, feed.position];
   }

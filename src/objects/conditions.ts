@@ -3,6 +3,7 @@
 import type { ObjectRecord } from '../contracts/records.ts';
 import type { Conditions } from './object-store.ts';
 import { isFutureStamp } from '../base/core/time-stamps.ts';
+import { httpTimeMs, isoTimeMs } from '../base/core/time-text.ts';
 import type { Clock } from '../base/platform/clock.ts';
 
 export type ReadVerdict = 'proceed' | 'not-modified' | 'precondition-failed';
@@ -27,7 +28,7 @@ export function unconditional(conditions: Conditions): boolean {
 export function withoutFutureDate(conditions: Conditions, clock: Pick<Clock, 'nowMs'>): Conditions {
   if (conditions.ifModifiedSince === undefined) return conditions;
   const { ifModifiedSince, ...others } = conditions;
-  return isFutureStamp(Date.parse(ifModifiedSince), clock.nowMs()) ? others : conditions;
+  return isFutureStamp(httpTimeMs(ifModifiedSince), clock.nowMs()) ? others : conditions;
 }
 
 /** GET and HEAD: the entity tag conditions take precedence over the corresponding dates. */
@@ -70,7 +71,7 @@ function matchesSizeAndTime(conditions: Conditions, record: ObjectRecord): boole
 }
 
 function secondsOf(time: string): number {
-  return Math.floor(Date.parse(time) / 1000);
+  return Math.floor(httpTimeMs(time) / 1000);
 }
 
 /** A list of entity tags, quoted or bare (S3 clients send both), weak prefixes ignored, or `*`. */
@@ -84,7 +85,7 @@ function tagMatches(header: string, etag: string): boolean {
 /** Undefined when the header is absent or not a date (then it does not count). Dates have seconds only. */
 function modifiedAfter(record: ObjectRecord, header: string | undefined): boolean | undefined {
   if (header === undefined) return undefined;
-  const limit = Date.parse(header);
+  const limit = httpTimeMs(header);
   if (Number.isNaN(limit)) return undefined;
-  return Math.floor(Date.parse(record.modified) / 1000) > Math.floor(limit / 1000);
+  return Math.floor(isoTimeMs(record.modified) / 1000) > Math.floor(limit / 1000);
 }

@@ -12,6 +12,7 @@ import type { BucketRecord, ObjectRecord } from '../contracts/records.ts';
 import type { LifecycleConditions, LifecycleRule, Tag } from '../contracts/bucket-settings.ts';
 import { DAY_MS } from '../base/platform/clock.ts';
 import type { Deadline } from '../base/platform/trusted-time.ts';
+import { isoTimeMs } from '../base/core/time-text.ts';
 
 /** Defines the length of a day for lifecycle rules. */
 export interface Calendar {
@@ -181,8 +182,20 @@ export function currentDeadline(
   modifiedMs: number,
   calendar: Calendar,
 ): Deadline | undefined {
-  if (action?.Date !== undefined) return { atMs: Date.parse(action.Date) };
+  if (action?.Date !== undefined) {
+    const atMs = ruleDateMs(action.Date);
+    return atMs === undefined ? undefined : { atMs };
+  }
   return action?.Days === undefined ? undefined : afterDays(modifiedMs, action.Days, calendar);
+}
+
+/**
+ * The date of an action, if it is a midnight UTC in ISO 8601. Releases up to 0.9.0 stored other dates too,
+ * such as `7`. Their meaning is unknown, so their actions are never due.
+ */
+export function ruleDateMs(text: string): number | undefined {
+  const timeMs = isoTimeMs(text);
+  return timeMs % DAY_MS === 0 ? timeMs : undefined;
 }
 
 /**
@@ -231,5 +244,5 @@ export function ageStartMs({
   modified,
   arrived = modified,
 }: Pick<ObjectRecord, 'modified' | 'arrived'>): number {
-  return Math.max(Date.parse(modified), Date.parse(arrived));
+  return Math.max(isoTimeMs(modified), isoTimeMs(arrived));
 }

@@ -20,6 +20,7 @@ import { coversRetention } from './object-lock.ts';
 import { propertiesOf } from './object-properties.ts';
 import { replicationRules } from './replication-rules.ts';
 import { isFutureStamp, STAMP_AHEAD_MS_MAX } from '../base/core/time-stamps.ts';
+import { isoTimeMs } from '../base/core/time-text.ts';
 
 const REVISED: readonly RevisedProperty[] = ['tags', 'acl', 'retention', 'legalHold'];
 
@@ -60,7 +61,7 @@ export function withoutFutureChanges(
   record: ObjectRecord,
   { nowMs, changedAt }: Pick<LaterChange, 'nowMs' | 'changedAt'>,
 ): ObjectRecord {
-  const names = REVISED.filter((name) => isFutureStamp(Date.parse(record.revised?.[name] ?? ''), nowMs));
+  const names = REVISED.filter((name) => isFutureStamp(isoTimeMs(record.revised?.[name] ?? ''), nowMs));
   if (names.length === 0) return record;
   const time = new Date(changedAt === undefined ? nowMs : nowMs - STAMP_AHEAD_MS_MAX).toISOString();
   const revised = { ...record.revised };
@@ -151,7 +152,7 @@ function latestOf(
 
 /** Whether the other site can never accept the retention that is stored here in place of its own. */
 function isBinding(sent: ObjectProperties, stored: ObjectProperties, nowMs: number): boolean {
-  const isInForce = sent.retention?.mode === 'COMPLIANCE' && Date.parse(sent.retention.until) > nowMs;
+  const isInForce = sent.retention?.mode === 'COMPLIANCE' && isoTimeMs(sent.retention.until) > nowMs;
   return isInForce && coversRetention(sent, stored.retention);
 }
 
@@ -165,5 +166,5 @@ function textOf(properties: ObjectProperties, name: RevisedProperty): string {
 
 /** Returns a time later than the previous change, even if the clock is behind. */
 function timeAfter(known: string | undefined, nowMs: number): string {
-  return new Date(Math.max(nowMs, known === undefined ? 0 : Date.parse(known) + 1)).toISOString();
+  return new Date(Math.max(nowMs, known === undefined ? 0 : isoTimeMs(known) + 1)).toISOString();
 }

@@ -10,6 +10,7 @@ import type { ObjectRecord, RetentionRecord } from '../contracts/records.ts';
 import { DAY_MS } from '../base/platform/clock.ts';
 import type { TrustedTime } from '../base/platform/trusted-time.ts';
 import { ageStartMs } from './expiry.ts';
+import { isoTimeMs } from '../base/core/time-text.ts';
 
 type Lock = Pick<ObjectRecord, 'retention' | 'legalHold' | 'modified' | 'arrived'>;
 
@@ -42,7 +43,7 @@ export function mayRetain(
   const { retention: present } = version;
   if (present === undefined || isOver(version, present, time)) return true;
   if (present.mode === 'GOVERNANCE' && bypass) return true;
-  return next?.mode === present.mode && Date.parse(next.until) >= Date.parse(present.until);
+  return next?.mode === present.mode && isoTimeMs(next.until) >= isoTimeMs(present.until);
 }
 
 /** Whether the present retention protects at least as strictly and as long as `other` (undefined: none). */
@@ -52,7 +53,7 @@ export function coversRetention(
 ): boolean {
   if (present === undefined || other === undefined) return other === undefined;
   const isAsStrict = present.mode === 'COMPLIANCE' || other.mode === 'GOVERNANCE';
-  return isAsStrict && Date.parse(present.until) >= Date.parse(other.until);
+  return isAsStrict && isoTimeMs(present.until) >= isoTimeMs(other.until);
 }
 
 /** The retention that a bucket gives a version without one of its own, counted from its creation. */
@@ -68,6 +69,6 @@ export function defaultRetention(
 
 /** A default retention ends whole days after the arrival, to the millisecond. Any other end is a date. */
 function isOver(version: Lock, { until }: RetentionRecord, time: TrustedTime): boolean {
-  const [atMs, sinceMs] = [Date.parse(until), ageStartMs(version)];
+  const [atMs, sinceMs] = [isoTimeMs(until), ageStartMs(version)];
   return time.hasPassed({ atMs, sinceMs, isDate: (atMs - sinceMs) % DAY_MS !== 0 });
 }

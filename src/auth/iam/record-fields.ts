@@ -6,6 +6,7 @@
 
 import { ACCOUNT_ID_PATTERN } from '../../base/core/ids.ts';
 import { IAM_LIST_MAX, IAM_RECORD_BYTES_MAX } from '../../base/core/limits.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import { parseIdentityPolicy, PolicyProblem, type Json, type Policy } from '../policy/document.ts';
 import type { SecretBox } from './secret-box.ts';
 import { anyFields, isObject, parsed } from '../../contracts/stored-fields.ts';
@@ -119,7 +120,7 @@ export class Fields {
   }
 
   timeMs(field: string): number {
-    return Date.parse(this.matching(field, 'a time', (text) => !Number.isNaN(Date.parse(text))));
+    return isoTimeMs(this.matching(field, 'a time', (text) => !Number.isNaN(isoTimeMs(text))));
   }
 
   /** Decrypts the field. */

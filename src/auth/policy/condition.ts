@@ -11,6 +11,7 @@
 
 import { ruleOfKey } from './condition-keys.ts';
 import { parseIpRange } from '../../base/core/ip-range.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import { fillVariables, Pattern, type PatternRules, type RequestValues } from './pattern.ts';
 
 /** Compares one value of the request with one value of the policy. */
@@ -71,7 +72,6 @@ const byAddress: Compile = (wanted) => {
 };
 
 const NUMBER = /^[+-]?\d{1,18}(\.\d{1,18})?$/;
-const DATE = /^\d{4}-\d\d-\d\d(T\d\d:\d\d(:\d\d(\.\d{1,9})?)?(Z|[+-]\d\d:?\d\d)?)?$/;
 
 function parseNumber(text: string): number | undefined {
   return NUMBER.test(text) ? Number(text) : undefined;
@@ -81,8 +81,7 @@ function parseNumber(text: string): number | undefined {
 function parseDate(text: string): number | undefined {
   const seconds = parseNumber(text);
   if (seconds !== undefined && !text.includes('-', 1)) return seconds * 1000;
-  if (!DATE.test(text)) return undefined;
-  const timeMs = Date.parse(text);
+  const timeMs = isoTimeMs(text);
   return Number.isNaN(timeMs) ? undefined : timeMs;
 }
 

@@ -17,6 +17,7 @@ import type { Identity } from '../identity.ts';
 import { parseIdentityPolicy, type Boundary, type Policy } from '../policy/document.ts';
 import { parseKeyPolicy } from '../policy/key-scope.ts';
 import { namesAction, type PolicyRequest } from '../policy/statement.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 
 /** The view holds one record for each role until it changes. */
 const rolePolicies = new WeakMap<RoleRecord, Policy>();
@@ -51,9 +52,9 @@ export function roleKeyExpiryMs(
   { maxKeySeconds = ROLE_KEY_SECONDS.default }: RoleRecord,
   finalizedMs: number,
 ): number {
-  const [createdMs, limitMs] = [Date.parse(created), maxKeySeconds * 1000];
+  const [createdMs, limitMs] = [isoTimeMs(created), maxKeySeconds * 1000];
   if (expires === undefined) return Math.max(createdMs, finalizedMs) + limitMs;
-  return Math.min(Date.parse(expires), createdMs + limitMs);
+  return Math.min(isoTimeMs(expires), createdMs + limitMs);
 }
 
 /** It does not check that `assumedRole` has the id and the generation of `record`. */

@@ -46,6 +46,7 @@ import { holderOfCaller, holderOfRole } from './holders.ts';
 import type { OpenedSession, SessionTokens } from './session-tokens.ts';
 import { assumedRecord, roleIdentity, roleKeyExpiryMs, withSessionPolicy } from './role-identity.ts';
 import { isFutureStamp } from '../../base/core/time-stamps.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 
 /** The records on which the validity of a session depends. */
 export interface SessionTables {
@@ -176,7 +177,7 @@ export class Sessions {
     const identity = {
       ...roleIdentity(record, asIssued(role, key.derived?.issuedMs !== undefined), this.#options.logger),
       ...(expiresMs < Infinity && { keyExpiresMs: expiresMs }),
-      keyIssuedMs: key.derived?.issuedMs ?? Date.parse(key.created),
+      keyIssuedMs: key.derived?.issuedMs ?? isoTimeMs(key.created),
     };
     this.#derived.set(key, { source: record, identity });
     return identity;

@@ -1,6 +1,7 @@
 // Warns about Node.js releases that encrypt slowly or have reached end of life.
 
 import { DAY_MS } from './clock.ts';
+import { isoTimeMs } from '../core/time-text.ts';
 
 /** The last day with security fixes, as Node.js announces it. */
 const LAST_DAYS: Readonly<Record<number, string>> = {
@@ -28,7 +29,7 @@ export function warningsAboutNode(version: string, nowMs: number): readonly stri
     );
   }
   const lastDay = LAST_DAYS[major];
-  if (lastDay !== undefined && nowMs >= Date.parse(lastDay) + DAY_MS) {
+  if (lastDay !== undefined && nowMs >= isoTimeMs(lastDay) + DAY_MS) {
     warnings.push(`Node.js ${major} has had no security fixes since ${lastDay}: run 24, newest patch`);
   }
   return warnings;

@@ -7,6 +7,7 @@ import { X509Certificate } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { messageOf } from '../../base/core/errors.ts';
+import { certificateTimeMs } from '../../base/core/time-text.ts';
 import { readCertificatePair, type PairFiles } from '../../base/platform/certificate-pair.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { EXPIRY_WARNING_MS, RENEW } from '../health/node-findings.ts';
@@ -32,13 +33,13 @@ export async function checkCertificate(
   } catch (error) {
     return found('certificate-unusable', `${messageOf(error)}.`, RENEW);
   }
-  if (Date.parse(certificate.validFrom) > nowMs)
+  if (certificateTimeMs(certificate.validFrom) > nowMs)
     return failed(
       'certificates',
       `${certFile} is not valid before ${certificate.validFrom}.`,
       'Correct the clock.',
     );
-  const expiry = checkExpiry(certFile, Date.parse(certificate.validTo), nowMs);
+  const expiry = checkExpiry(certFile, certificateTimeMs(certificate.validTo), nowMs);
   if (expiry.result !== 'ok' || names.some((name) => covers(certificate, name))) return expiry;
   const remedy =
     'Add the name that clients use to [s3] domains, or use a certificate for one of these names.';

@@ -1,6 +1,7 @@
 // Reports the buckets with old multipart uploads, whose parts take space that no listing of objects shows.
 
 import { bytesText } from '../../base/core/amounts.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import type { UsageTable } from '../../contracts/usage.ts';
 import type { UploadTable } from '../../metadata/tables/upload-table.ts';
 import { ABANDONED_UPLOAD_DAYS } from '../../objects/expiry.ts';
@@ -30,7 +31,7 @@ export function checkOldUploads(
       .entries.some(
         (entry) =>
           entry.kind === 'upload' &&
-          nowMs - Date.parse(entry.upload.record.initiated) > ABANDONED_UPLOAD_DAYS * dayMs,
+          nowMs - isoTimeMs(entry.upload.record.initiated) > ABANDONED_UPLOAD_DAYS * dayMs,
       );
   const found = usage
     .buckets()

@@ -5,6 +5,7 @@ import { lossText } from '../../contracts/lost-events.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { declareFindings, detected, general, type Detection } from './findings.ts';
 import { counted } from './phrases.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 
 export type EventReport = ReplyOf<'AdminListWebhooks'>;
 type Webhook = EventReport['webhooks'][number];
@@ -87,7 +88,7 @@ function unusableFindingOf({ unusable_targets: [first, ...others] = [] }: EventR
 
 /** Whether it has recently dropped events that no operator asked it to. */
 function hasDropped({ last_drop: at = '', last_drop_reason: reason }: Webhook, nowMs: number): boolean {
-  return reason !== 'discarded' && nowMs - Date.parse(at) <= BACKLOG_AGE_MAX_MS;
+  return reason !== 'discarded' && nowMs - isoTimeMs(at) <= BACKLOG_AGE_MAX_MS;
 }
 
 /** Drops also raise `events-lost`, but alerts from release 0.8.0 know only these codes. */
@@ -98,7 +99,7 @@ function webhookFindingOf(webhook: Webhook, drops: boolean, nowMs: number): Dete
     return finding('webhook-held', [], `Webhook ${name} is held since the recovery, ${counts}.`);
   const text = `Webhook ${name} ${failure === undefined ? 'has fallen behind' : `fails (${failure})`}, ${counts}.`;
   const fails = failure !== undefined;
-  if ((drops && fails) || nowMs - Date.parse(oldest) > BACKLOG_AGE_MAX_MS)
+  if ((drops && fails) || nowMs - isoTimeMs(oldest) > BACKLOG_AGE_MAX_MS)
     return finding('webhook-behind', [], text);
   return (drops || fails) && finding('webhook-failing', [], text);
 }

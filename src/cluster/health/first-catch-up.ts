@@ -17,6 +17,7 @@ import type { StatusCache } from './status-cache.ts';
 import { isReady, shardStateOf } from './shard-state.ts';
 import type { Membership } from './verdict.ts';
 import { isFutureStamp } from '../../base/core/time-stamps.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 
 /** The probe needs no signature, so its callers must not decide how often the nodes are asked. */
 const CHECK_INTERVAL_MS = 1_000;
@@ -66,7 +67,7 @@ export class FirstCatchUp {
     const { self, statuses, members, clock } = this.#parts;
     // A start that is dated in the future was before the correction of the clock.
     const startMs = (time: string): number =>
-      isFutureStamp(Date.parse(time), clock.nowMs()) ? 0 : Date.parse(time);
+      isFutureStamp(isoTimeMs(time), clock.nowMs()) ? 0 : isoTimeMs(time);
     const [first, ...later] = [...members()].sort(
       (a, b) => startMs(a.startedAt) - startMs(b.startedAt) || a.id - b.id,
     );

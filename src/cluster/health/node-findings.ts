@@ -7,6 +7,7 @@ import { declareFindings, detected, type Detection } from './findings.ts';
 import { machineFindingsOf } from './machine-findings.ts';
 import { nodeList } from './phrases.ts';
 import type { NodeObservation } from './shard-state.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 
 type Status = NonNullable<NodeObservation['status']>;
 
@@ -161,7 +162,7 @@ function holdsOf({ deletion_holds: holds = [] }: Partial<Status>, onlyDelays: bo
 
 function certificateFinding({ id, status }: NodeObservation, nowMs: number): Detection | undefined {
   if (status?.certificate_expires === undefined) return undefined;
-  const leftMs = Date.parse(status.certificate_expires) - nowMs;
+  const leftMs = isoTimeMs(status.certificate_expires) - nowMs;
   const text = `The certificate of node ${id} ${leftMs > 0 ? 'expires' : 'expired'} on ${status.certificate_expires.slice(0, 10)}.`;
   if (leftMs >= EXPIRY_WARNING_MS) return undefined;
   return finding(leftMs > 0 ? 'certificate-expiring' : 'certificate-expired', [id], text);

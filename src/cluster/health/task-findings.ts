@@ -7,6 +7,7 @@ import { TASK_SWITCHES } from '../../contracts/operations/maintenance.ts';
 import { declareFindings, detected, general, type Detection } from './findings.ts';
 import { counted, nodeList } from './phrases.ts';
 import type { NodeObservation } from './shard-state.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 
 const BACKLOG_AGE_MAX_MS = DAY_MS / 4;
 const SCRUB_AGE_MAX_MS = 60 * DAY_MS;
@@ -103,7 +104,7 @@ const finding = declareFindings({
 
 /** An empty time stands for "never", and is not old. */
 function isOlder(time: string, limitMs: number, nowMs: number): boolean {
-  return nowMs - Date.parse(time) > limitMs;
+  return nowMs - isoTimeMs(time) > limitMs;
 }
 
 export function taskFindingsOf({ id, status, work }: NodeObservation, nowMs: number): readonly Detection[] {

@@ -10,6 +10,7 @@ import { withoutUndefined } from '../../contracts/config/schema.ts';
 import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
 import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
 import type { NodeId } from '../../base/core/ids.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 
 const CLUSTER_ID_BYTES = 16;
 
@@ -40,7 +41,7 @@ export function newClusterRecord(
 
 /** The `changed` of a record's successor. It advances even if a wrong clock has dated the record ahead. */
 export function nextChangeTime({ changed }: ClusterRecord, nowMs: number): string {
-  const changedMs = Date.parse(changed);
+  const changedMs = isoTimeMs(changed);
   return new Date(changedMs >= nowMs ? changedMs + 1 : nowMs).toISOString();
 }
 

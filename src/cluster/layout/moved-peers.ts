@@ -11,6 +11,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { invalidConfig, messageOf, systemCodeOf } from '../../base/core/errors.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
@@ -69,7 +70,7 @@ export function notRestarted(
   const writtenMs = statSync(fileIn(directory), { throwIfNoEntry: false })?.mtimeMs ?? Infinity;
   // A start in the future was dated by a wrong clock, and proves nothing.
   const later = starts.members.filter(
-    ({ startedAt }) => Date.parse(startedAt) > writtenMs && Date.parse(startedAt) <= starts.nowMs,
+    ({ startedAt }) => isoTimeMs(startedAt) > writtenMs && isoTimeMs(startedAt) <= starts.nowMs,
   );
   return peers.filter((peer) => !later.some(({ id, host }) => id === peer.id && host === peer.from));
 }

@@ -4,6 +4,7 @@
 // class is removed, because stored blobs may still name a kind.
 
 import { DISK_KINDS, type DiskKind } from '../../base/core/disk-kind.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import type { DisksByKind, NodeRecord, RingDisks, RingMember, RingRecord } from '../../contracts/records.ts';
 
 /** File systems on equal disks differ slightly in size, and some vary with their content. */
@@ -23,7 +24,7 @@ export function withKinds(
 ): RingRecord {
   // The disks that are recorded first are not new, so no shard moves to them.
   const epoch = hasKinds(ring) ? ring.epoch + 1 : 0;
-  const wasBrief = Math.abs(nowMs - Date.parse(ring.changed)) < BRIEF_ABSENCE_MS;
+  const wasBrief = Math.abs(nowMs - isoTimeMs(ring.changed)) < BRIEF_ABSENCE_MS;
   const nodes = ring.nodes.map((node) => {
     const { capacityBytes, diskKinds } = members.find(({ id }) => id === node.id) ?? {};
     if ((diskKinds ?? capacityBytes) === undefined) return node;

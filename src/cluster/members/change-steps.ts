@@ -25,6 +25,7 @@ import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';
 import { memberStateOf, withoutMember } from './member-plan.ts';
 import { replicaPlanOf } from './replica-plan.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 
 /** The embedded servers have one account besides the system account. */
 const ACCOUNT = '$G';
@@ -117,7 +118,7 @@ async function describeMissing(
   missing: readonly NatsNode[],
 ): Promise<string> {
   const waiting = `waiting for the NATS server of ${nodeList(missing.map(({ id }) => id))}`;
-  if (Math.abs(clock.nowMs() - Date.parse(since)) < SERVER_START_MS) return waiting;
+  if (Math.abs(clock.nowMs() - isoTimeMs(since)) < SERVER_START_MS) return waiting;
   const blocked = await describeBlockedRoutes(missing);
   const cause = blocked === undefined ? '' : `: ${blocked}`;
   return `${waiting}${cause}. Remove a lost node with "metadata remove ID --force"`;

@@ -26,6 +26,7 @@ import type { NamedKeys } from '../../objects/recovery/name-list.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
 import type { StoreKeys } from '../../storage/data-directory/node-keys.ts';
 import { gather, type ScanReport, type StoppedNode } from './shard-metadata.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 
 export interface CompletionPlan extends Omit<
   LaterWritesPlan,
@@ -95,7 +96,7 @@ async function completeCopy(
 ): Promise<CompletionReport | undefined> {
   const { node, keys } = plan;
   const { stream } = view;
-  if (viewOriginOf(view).stream !== stream || Number.isNaN(Date.parse(stream))) return undefined;
+  if (viewOriginOf(view).stream !== stream || Number.isNaN(isoTimeMs(stream))) return undefined;
   const seals = await EmbeddedRecordTable.open(working);
   try {
     const scan = await gather({ nodes: [node], keys, recordFiles: await plan.recordFiles() }, seals);

@@ -4,6 +4,7 @@
 import { createWriteStream, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeTimeMs } from '../../base/core/ids.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import { PRIVATE_MODE } from '../../base/platform/atomic-file.ts';
 import { View } from '../../metadata/view/view.ts';
 import { MaintenanceState } from '../../objects/maintenance/maintenance-state.ts';
@@ -64,7 +65,7 @@ async function foreignUntil(review: Review, { node, disks, view }: ShardSources)
   const { notes } = await MaintenanceState.open(directory.maintenanceFile, runtime.logger);
   if (notes.stream !== '' && !hasDamagedDescription) return 0;
   return withView(review, async (own) => {
-    const untilMs = hasDamagedDescription ? Math.ceil(runtime.clock.nowMs()) : Date.parse(own.stream);
+    const untilMs = hasDamagedDescription ? Math.ceil(runtime.clock.nowMs()) : isoTimeMs(own.stream);
     for await (const { write, isKnown } of markedShards(review, node, own))
       if (isKnown !== true && writeTimeMs(write) < untilMs) return untilMs;
     return 0;

@@ -39,6 +39,7 @@ import { suffixedName } from '../keys/service-accounts.ts';
 import { isNameOfOtherUser, RESERVED_NAME, userSlot } from '../iam/user-slot.ts';
 import { createUser } from '../iam/users.ts';
 import type { Revocations } from '../roles/revocations.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 
 type Request = Readonly<RequestOf<'AdminImportUser'>>;
 type Reply = ReplyOf<'AdminImportUser'>;
@@ -317,7 +318,7 @@ function outcomeOf(found: Found, goal: Goal, isReached: boolean): Pick<Reply, 'o
 
 function mayAddAccess({ user, key }: Found, { rights, key: state }: Goal): boolean {
   const endMs = (expires: string | undefined): number =>
-    expires === undefined ? Infinity : Date.parse(expires);
+    expires === undefined ? Infinity : isoTimeMs(expires);
   const activates = state?.isActive === true && (key === undefined || key.status !== undefined);
   return activates || policyOf(user) !== rights.policy || endMs(rights.expires) > endMs(user?.expires);
 }
@@ -360,7 +361,7 @@ function withoutWrites(slot: Slot<AccessKeyRecord>, caller: Administrator): Slot
 /** A time in the past is accepted, because a key may expire between the export and the import. */
 function expiryOf({ expires }: Wanted): string | undefined {
   if (expires === undefined) return undefined;
-  const timeMs = Date.parse(expires);
+  const timeMs = isoTimeMs(expires);
   if (Number.isNaN(timeMs)) throw invalidRequest('Write expires like 2027-01-31T00:00:00Z.');
   return new Date(timeMs).toISOString();
 }

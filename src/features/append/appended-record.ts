@@ -6,6 +6,7 @@ import type { DigestAlgorithm } from '../../base/core/body.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
 import { CrcCombination, isCrcAlgorithm, type CrcAlgorithm } from '../../base/core/crc-combine.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 
 type Checksums = NonNullable<ObjectRecord['checksums']>;
 
@@ -37,7 +38,7 @@ export function appendedRecord(
     // The form of a multipart ETag, which no client takes for an MD5. It does not depend on the content.
     etag: `${hash('sha256', blob.write).slice(0, 32)}-${parts}`,
     // A rebuild orders the states of a key by this time, and the clocks of the nodes differ.
-    modified: new Date(Math.max(nowMs, Date.parse(before.modified) + 1)).toISOString(),
+    modified: new Date(Math.max(nowMs, isoTimeMs(before.modified) + 1)).toISOString(),
     ...(checksums && { checksums }),
     appended: { id, from, parts },
     blobs: before.blobs.concat(blob),

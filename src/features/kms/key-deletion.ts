@@ -13,6 +13,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import type { KmsKeyTable } from '../../metadata/tables/key-tables.ts';
 import type { TrustedTime } from '../../base/platform/trusted-time.ts';
 import type { DeletionGate } from '../../objects/deletion-gate.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 
 /** An earlier release has not stored the period. The safer one of these limits is then assumed. */
 const WAIT_DAYS_MIN = 7;
@@ -61,7 +62,7 @@ export class KeyDeletion {
     if (key.state !== 'deleting') return key;
     const time = this.#parts.gate.admit('keys');
     if (time === undefined) return key;
-    const dueMs = Date.parse(key.deletes ?? '');
+    const dueMs = isoTimeMs(key.deletes ?? '');
     const beganMs = dueMs - (key.waitDays ?? WAIT_DAYS_MAX) * DAY_MS;
     const overdueMs = time.earliestMs(beganMs) - dueMs;
     if (Math.max(overdueMs, beganMs - time.latestMs()) > DISTANCE_MS_MAX)

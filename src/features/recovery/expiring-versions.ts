@@ -12,6 +12,7 @@ import type { BucketRecord } from '../../contracts/records.ts';
 import type { ProvisionalRecovery } from '../../metadata/recovery/provisional-recovery.ts';
 import type { ListedVersion } from '../../metadata/view/version-listing.ts';
 import { NULL_VERSION } from '../../base/core/ids.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import {
   ageStartMs,
   calendarOf,
@@ -88,7 +89,7 @@ function bestExamples(versions: Expiring[]): readonly Expiring[] {
 }
 
 function byDate(a: Expiring, b: Expiring): number {
-  return Date.parse(a.date) - Date.parse(b.date);
+  return isoTimeMs(a.date) - isoTimeMs(b.date);
 }
 
 async function* pagesOf(parts: Parts, recovery: Recovery, after: Cursor | undefined): AsyncGenerator<Page> {
@@ -166,7 +167,7 @@ function evaluatePage(scan: BucketScan, versions: readonly ListedVersion[], afte
  * may be a reopened upload that was completed since.
  */
 function isRecovered({ record, revision }: ListedVersion, { since, upTo }: Recovery): boolean {
-  return revision <= upTo || ageStartMs(record) <= Date.parse(since) || record.upload !== undefined;
+  return revision <= upTo || ageStartMs(record) <= isoTimeMs(since) || record.upload !== undefined;
 }
 
 /** Evaluates the rules as the lifecycle scan does. A current version has no successor. */
@@ -194,7 +195,7 @@ function describe(
   const version = versionName(record);
   const isHidden = isCurrent && (versioning === 'Enabled' || version !== NULL_VERSION);
   if (!isHidden && record.legalHold === 'ON') return [];
-  const lockedMs = isHidden || record.retention === undefined ? 0 : Date.parse(record.retention.until);
+  const lockedMs = isHidden || record.retention === undefined ? 0 : isoTimeMs(record.retention.until);
   return [
     {
       bucket: name,

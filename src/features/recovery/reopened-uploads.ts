@@ -12,6 +12,7 @@
 import { isReplicationScope } from '../../auth/policy/key-scope.ts';
 import { MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
 import { getOrCreate } from '../../base/core/maps.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import { serviceCaller } from '../../contracts/event-caller.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
@@ -170,7 +171,7 @@ export class ReopenedUploads {
     const obstacle = await this.#obstacleTo(reopened);
     const retention = upload.retention ?? defaultRetention(bucket.settings?.objectLock, 0);
     const calendar = calendarOf(this.#stores.config.maintenance.lifecycle);
-    const begun = { key: upload.key, initiatedMs: Date.parse(upload.initiated) };
+    const begun = { key: upload.key, initiatedMs: isoTimeMs(upload.initiated) };
     const abort = uploadExpiry(rulesOf(bucket), begun, calendar);
     return {
       ...{ bucket: bucket.name, key: upload.key, upload_id: upload.id, parts: parts.length },
@@ -197,7 +198,7 @@ export class ReopenedUploads {
   async #doubtAbout(bucket: BucketRecord, parts: readonly PartRecord[]): Promise<string | undefined> {
     const gap = parts.findIndex(({ number }, at) => number !== at + 1);
     if (gap >= 0) return `part ${gap + 1} is missing`;
-    if (Date.parse(lastPartTime(parts)) > Date.parse(this.#recovery.since))
+    if (isoTimeMs(lastPartTime(parts)) > isoTimeMs(this.#recovery.since))
       return 'a part is dated after the recovery, so its client may still be uploading';
     return (await this.#mayHaveUnrecordedReplicas(bucket))
       ? 'its bucket has replicas, so it may be one'

@@ -19,6 +19,7 @@ import { conditionsOf, preconditionFailed } from '../../s3/service/reading/objec
 import type { Feature, FeatureContext } from '../feature.ts';
 import { renameObject, type RenameOutcome, type RenameRequest } from './rename-object.ts';
 import { mayKnowOf, requireRenameAllowed, type Rename } from './rename-permissions.ts';
+import { httpTimeMs } from '../../base/core/time-text.ts';
 
 type Request = Rename['request'];
 
@@ -69,7 +70,7 @@ function requireValid(request: Request, sourceKey: string): void {
   if (tag !== '*') throw invalidArgument('If-None-Match of a rename must be *.', 'If-None-Match', tag);
   // A read ignores a malformed date. Here that could replace an object that the caller meant to keep.
   for (const [name, value] of Object.entries(request))
-    if (name.endsWith('Since') && Number.isNaN(Date.parse(value)))
+    if (name.endsWith('Since') && Number.isNaN(httpTimeMs(value)))
       throw invalidArgument('The time must be an HTTP date or in ISO 8601.', name, value);
 }
 

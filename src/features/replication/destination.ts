@@ -13,6 +13,7 @@ import {
 import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { messageOf } from '../../base/core/errors.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { parseXml } from '../../s3/gateway/xml-parser.ts';
 import { ownerHeadersOf } from './copy-headers.ts';
@@ -139,7 +140,7 @@ export class Destinations {
     const buckets =
       parseXml(answer.text, 'ListAllMyBucketsResult').child('Buckets')?.children('Bucket') ?? [];
     const times = buckets.map(
-      (one) => [one.child('Name')?.text ?? '', Date.parse(one.child('CreationDate')?.text ?? '')] as const,
+      (one) => [one.child('Name')?.text ?? '', isoTimeMs(one.child('CreationDate')?.text ?? '')] as const,
     );
     return new Map(times.filter(([, createdMs]) => !Number.isNaN(createdMs)));
   }
@@ -171,7 +172,7 @@ function predastoreIn(answer: SiteAnswer): Destination | undefined {
   return {
     store: 'predastore',
     id,
-    createdMs: Date.parse(created),
+    createdMs: isoTimeMs(created),
     ...stateIn(answer),
     ...refusal,
   };
@@ -200,5 +201,5 @@ export function cameFrom(
   if (store === 'earlier-predastore') return sources === undefined ? 'unknown' : 'no';
   if (id === undefined) return 'unknown';
   if (sources !== undefined) return sources.includes(id) ? 'yes' : 'no';
-  return createdMs > Date.parse(modified) ? 'no' : 'unknown';
+  return createdMs > isoTimeMs(modified) ? 'no' : 'unknown';
 }

@@ -1,6 +1,7 @@
 // Asks a destination whether it has the copy of a version, and whether a copy would replace newer data there.
 
 import { isLaterVersion, NULL_VERSION } from '../../base/core/ids.ts';
+import { httpTimeMs, isoTimeMs } from '../../base/core/time-text.ts';
 import { versionsOfKey } from '../../objects/read/find-record.ts';
 import { hasExpired } from './outdated-properties.ts';
 import type { SiteAnswer, SiteRefusal } from './remote-site.ts';
@@ -66,7 +67,7 @@ async function isVersionLost(
   const answer = await remote.send({ method: 'HEAD', key, query: { versionId: copyId } });
   if (showsVersion(answer, record, copyId)) return false;
   const { createdMs = destination.failure === undefined ? 0 : Infinity } = destination;
-  const isBucketYounger = createdMs > Date.parse(record.modified);
+  const isBucketYounger = createdMs > isoTimeMs(record.modified);
   if (answer.kind === 'refused' && isDenied(answer)) {
     const served = await remote.send({ method: 'HEAD', key });
     // The key of the site may only write.
@@ -97,7 +98,7 @@ export async function keepsLongerRetention(
   const versionId = copy?.version ?? '';
   if (destination.store !== 'other' || versionId === '' || !hasExpired(parts, record)) return false;
   const { headers } = await remote.send({ method: 'HEAD', key, query: { versionId } });
-  return Date.parse(String(headers?.['x-amz-object-lock-retain-until-date'])) > parts.clock.nowMs();
+  return isoTimeMs(String(headers?.['x-amz-object-lock-retain-until-date'])) > parts.clock.nowMs();
 }
 
 function hasNewerCopy({ arns, newerCopies }: AddressedVersion): boolean {
@@ -234,12 +235,12 @@ export async function isNullVersionThere(version: AddressedVersion): Promise<boo
   const served = await remote.send({ method: 'HEAD', key, query: { versionId: NULL_VERSION } });
   // A delete marker answers 405.
   if (served.kind === 'refused') return isDenied(served) && served.status !== 405 ? served : false;
-  const isSameTime = served.headers['last-modified'] === new Date(record.modified).toUTCString();
+  const isSameTime = served.headers['last-modified'] === new Date(isoTimeMs(record.modified)).toUTCString();
   return isSameTime && served.headers.etag === `"${record.etag}"`;
 }
 
 /** `Last-Modified` has whole seconds only. */
 function mayBeNewer({ headers }: SiteAnswer, { modified }: AddressedVersion['record']): boolean {
-  const servedMs = Date.parse(headers?.['last-modified'] ?? '');
-  return Number.isNaN(servedMs) || servedMs + SECOND_MS > Date.parse(modified);
+  const servedMs = httpTimeMs(headers?.['last-modified'] ?? '');
+  return Number.isNaN(servedMs) || servedMs + SECOND_MS > isoTimeMs(modified);
 }

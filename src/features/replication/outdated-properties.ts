@@ -5,6 +5,7 @@ import type { RevisedProperty } from '../../contracts/records.ts';
 import { hasDisabledAcl, hasUnsentChange, takesReplicas } from '../../objects/copy-state.ts';
 import { cameFrom } from './destination.ts';
 import { isRecordedAsComplete, type AddressedVersion, type CopyParts } from './version-to-copy.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 
 type Version = AddressedVersion['record'];
 
@@ -114,9 +115,9 @@ export function propertiesToSend(version: AddressedVersion, isVerification: bool
 }
 
 function shifted(time: string, byMs: number): string {
-  return new Date(Date.parse(time) + byMs).toISOString();
+  return new Date(isoTimeMs(time) + byMs).toISOString();
 }
 
 export function hasExpired({ clock }: Pick<CopyParts, 'clock'>, { retention }: Version): boolean {
-  return retention !== undefined && Date.parse(retention.until) <= clock.nowMs();
+  return retention !== undefined && isoTimeMs(retention.until) <= clock.nowMs();
 }

@@ -8,6 +8,7 @@ import type { BucketRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import { compareVersionIds, isVersionId } from '../../base/core/ids.ts';
+import { httpTimeMs, isoTimeMs } from '../../base/core/time-text.ts';
 import { inParallel } from '../../base/platform/parallel.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { versionName } from '../../metadata/subjects.ts';
@@ -136,6 +137,6 @@ function staysCurrent(
   if (ordersById && isVersionId(id) && record.versionId !== undefined)
     return id === copyId || compareVersionIds(id, record.versionId) >= 0;
   // A `null` version is ordered by its time. Another kind of store reports the time of arrival instead.
-  const isNewer = Date.parse(headers['last-modified'] ?? '') > Date.parse(record.modified);
+  const isNewer = httpTimeMs(headers['last-modified'] ?? '') > isoTimeMs(record.modified);
   return (ordersById && isNewer) || headers.etag === `"${etag}"`;
 }

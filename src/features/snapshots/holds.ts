@@ -8,6 +8,7 @@
 //   4. No snapshot gets a hold below cluster version 6, and the call then reports that.
 
 import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
 import type { Deadline, TrustedTime } from '../../base/platform/trusted-time.ts';
 import {
@@ -88,7 +89,7 @@ function endOfHold(snapshot: SnapshotRecord): Deadline | undefined {
   const { hold } = snapshot;
   if (hold === undefined) return undefined;
   const { untilMs, limitMs = Infinity } = hold;
-  if (limitMs < untilMs) return { atMs: limitMs, sinceMs: Date.parse(snapshot.created) };
+  if (limitMs < untilMs) return { atMs: limitMs, sinceMs: isoTimeMs(snapshot.created) };
   return { atMs: untilMs, sinceMs: untilMs - HOLD_MS - RENEWAL_MS };
 }
 

@@ -15,8 +15,7 @@ import { noSuchSnapshot } from './find-snapshot.ts';
 import type { SnapshotService } from './snapshot-parts.ts';
 import type { TrustedTime } from '../../base/platform/trusted-time.ts';
 import { counted } from '../../base/core/amounts.ts';
-
-const TIME_WITH_ZONE = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
+import { isoTimeMs, zonedTimeMs } from '../../base/core/time-text.ts';
 
 /** The longest lock that the caller may set, in days. The configured limit does not apply to operators. */
 export function lockDaysOf(parts: SnapshotService, { call }: SnapshotCaller): number {
@@ -32,11 +31,8 @@ export function lockLimitMessage(days: number): string {
 export function lockEndIn(parts: SnapshotService, caller: SnapshotCaller, text: string): string {
   const [nowMs, days] = [parts.time.latestMs(), lockDaysOf(parts, caller)];
   const refusal = (message: string): S3Error => invalidArgument(message, 'locked-until', text);
-  const [, day = ''] = TIME_WITH_ZONE.exec(text) ?? [];
-  const untilMs = Date.parse(text);
-  // Date.parse turns February 30 into a day of March.
-  if (day === '' || Number.isNaN(untilMs) || !new Date(day).toISOString().startsWith(day))
-    throw refusal('The end of a lock must be a time such as 2027-01-31T00:00:00Z.');
+  const untilMs = zonedTimeMs(text);
+  if (Number.isNaN(untilMs)) throw refusal('The end of a lock must be a time such as 2027-01-31T00:00:00Z.');
   if (untilMs <= nowMs) throw refusal('The end of a lock must be in the future.');
   if (untilMs > nowMs + days * DAY_MS) throw refusal(lockLimitMessage(days));
   return new Date(untilMs).toISOString();
@@ -44,7 +40,7 @@ export function lockEndIn(parts: SnapshotService, caller: SnapshotCaller, text: 
 
 export function isLocked({ lockedUntil, created }: SnapshotRecord, time: TrustedTime): boolean {
   if (lockedUntil === undefined) return false;
-  return !time.hasPassed({ atMs: Date.parse(lockedUntil), sinceMs: Date.parse(created), isDate: true });
+  return !time.hasPassed({ atMs: isoTimeMs(lockedUntil), sinceMs: isoTimeMs(created), isDate: true });
 }
 
 export async function lockSnapshot(
@@ -55,7 +51,7 @@ export async function lockSnapshot(
 ): Promise<void> {
   await requireControl(parts, caller, snapshot, 's3:SnapshotLock');
   await change(parts, snapshot, (record) => {
-    if (Date.parse(record.lockedUntil ?? lockedUntil) > Date.parse(lockedUntil))
+    if (isoTimeMs(record.lockedUntil ?? lockedUntil) > isoTimeMs(lockedUntil))
       throw locked(record, 'A lock cannot be shortened.');
     return { ...record, lockedUntil };
   });

@@ -6,6 +6,7 @@ import type { SnapshotBucket, SnapshotRecord } from '../../contracts/snapshots.t
 import { sparedAmong, withHoldLimit } from './holds.ts';
 import { isLocked } from './locks.ts';
 import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import type { TrustedTime } from '../../base/platform/trusted-time.ts';
 
 /**
@@ -37,7 +38,7 @@ export function isDue(
 ): boolean {
   const startMs = nowMs - (nowMs % (schedule.intervalSeconds * 1000));
   const counts = (time: string): boolean =>
-    Date.parse(time) >= startMs && Date.parse(time) <= nowMs + 2 * CLOCK_DIFFERENCE_MAX_MS;
+    isoTimeMs(time) >= startMs && isoTimeMs(time) <= nowMs + 2 * CLOCK_DIFFERENCE_MAX_MS;
   if (schedule.lastRun !== undefined && counts(schedule.lastRun.at)) return false;
   return !snapshotsOf(schedule, all()).some(({ created }) => counts(created));
 }
@@ -61,7 +62,7 @@ export function isOverdue(
 ): boolean {
   // A wrong clock may have dated either of them in the future.
   const pastMs = (time: string): number =>
-    Date.parse(time) > nowMs + 2 * CLOCK_DIFFERENCE_MAX_MS ? 0 : Date.parse(time);
+    isoTimeMs(time) > nowMs + 2 * CLOCK_DIFFERENCE_MAX_MS ? 0 : isoTimeMs(time);
   const nextMs = lastRun === undefined ? 0 : pastMs(lastRun.at) + intervalSeconds * 1000;
   return nowMs > Math.max(nextMs, pastMs(changed)) + afterMs;
 }
@@ -138,13 +139,13 @@ function beyondRetention(
   const firstKept = Math.max(0, own.length - keepCount);
   const last = lastOfEachBucket(own, exists);
   const futureMs = time.latestMs() + 2 * CLOCK_DIFFERENCE_MAX_MS;
-  const isMisdated = ({ created }: SnapshotRecord): boolean => Date.parse(created) > futureMs;
+  const isMisdated = ({ created }: SnapshotRecord): boolean => isoTimeMs(created) > futureMs;
   // A snapshot that a wrong clock has dated in the future is at least as old as the next one.
   const hasAge = (snapshot: SnapshotRecord, seconds: number): boolean => {
     const dated = isMisdated(snapshot)
       ? own.find((one) => one.number > snapshot.number && !isMisdated(one))
       : snapshot;
-    const sinceMs = dated === undefined ? Infinity : Date.parse(dated.created);
+    const sinceMs = dated === undefined ? Infinity : isoTimeMs(dated.created);
     return time.hasPassed({ atMs: sinceMs + seconds * 1000, sinceMs });
   };
   // The schedule's own lock lasts for its period, whatever date a wrong clock has given it.
@@ -159,7 +160,7 @@ function beyondRetention(
 
 /** A run computes the end of the lock shortly before it dates the snapshot. */
 function hasScheduledLock({ created, lockedUntil = '' }: SnapshotRecord, lockSeconds: number): boolean {
-  const lockMs = Date.parse(lockedUntil) - Date.parse(created);
+  const lockMs = isoTimeMs(lockedUntil) - isoTimeMs(created);
   return lockMs > 0 && lockMs <= lockSeconds * 1000;
 }
 

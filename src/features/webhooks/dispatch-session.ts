@@ -10,6 +10,7 @@ import type { BusConnection } from '../../net/bus/connection.ts';
 import { StreamAdmin, type StreamState } from '../../net/bus/jetstream/stream-admin.ts';
 import { StreamTail, type TailBatch, type TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
 import { messageOf } from '../../base/core/errors.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import { Barrier } from '../../metadata/log/barrier.ts';
 import { Task } from '../../base/platform/task.ts';
@@ -110,7 +111,7 @@ export class DispatchSession {
    */
   async #countLostBacklogs({ created, firstSequence }: StreamState): Promise<void> {
     const { backlog, lost, statuses, table } = this.#parts;
-    if (firstSequence > 1 || ((await backlog.first({}))?.storedMs ?? Infinity) < Date.parse(created)) return;
+    if (firstSequence > 1 || ((await backlog.first({}))?.storedMs ?? Infinity) < isoTimeMs(created)) return;
     await table.catchUp();
     for (const { id } of table.list()) {
       const { waiting, ...status } = await statuses.read(id);

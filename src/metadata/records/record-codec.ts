@@ -49,6 +49,7 @@ import {
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import { isVersionId, isWriteId } from '../../base/core/ids.ts';
 import { METADATA_RECORD_BYTES_MAX, MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import { runAtOnce, type Steps } from '../../base/platform/steps.ts';
 import { parseSubject } from '../subjects.ts';
 import { blob, blobsToPack, node, packBlobs, part, unpackBlobs } from './blob-pack.ts';
@@ -115,7 +116,7 @@ export function encodeJson(record: object): Buffer {
 const texts = mapOf(text);
 const yes: Check<true> = is((value) => value === true);
 /** With an unparsable time, a period would either never end or end at once. */
-const time: Check<string> = is((value) => typeof value === 'string' && !Number.isNaN(Date.parse(value)));
+const time: Check<string> = is((value) => typeof value === 'string' && !Number.isNaN(isoTimeMs(value)));
 
 /** What objects and uploads have in common. */
 const described = { headers: texts, meta: texts, request: text };

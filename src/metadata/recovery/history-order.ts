@@ -5,6 +5,7 @@
 // in the future never count.
 
 import { isFutureStamp } from '../../base/core/time-stamps.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 
 export interface HistoryState {
   readonly stream: string;
@@ -66,7 +67,7 @@ function byPosition<T>(items: readonly T[], stateOf: (item: T) => HistoryState, 
   const plausible = (timeMs = 0): number => (isFutureStamp(timeMs, nowMs) ? 0 : timeMs || 0);
   const streams = new Map<string, { readonly applied: number; readonly timeMs: number }>();
   for (const { stream, applied, takenMs } of items.map(stateOf)) {
-    const end = streams.get(stream) ?? { applied, timeMs: plausible(Date.parse(stream)) };
+    const end = streams.get(stream) ?? { applied, timeMs: plausible(isoTimeMs(stream)) };
     const timeMs = Math.max(end.timeMs, plausible(takenMs));
     streams.set(stream, { applied: Math.max(end.applied, applied), timeMs });
   }

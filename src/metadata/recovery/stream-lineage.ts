@@ -7,6 +7,7 @@ import type { BusConnection } from '../../net/bus/connection.ts';
 import { StreamClient } from '../../net/bus/jetstream/stream-client.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
@@ -97,7 +98,7 @@ export class StreamLineage {
   async isServedSince({ stream, positionMs }: HistoryPoint): Promise<boolean> {
     const { view, connection, clock } = this.#parts;
     if (positionMs === undefined || positionMs > clock.nowMs()) return false;
-    const earlier = view.decoded.nodes().filter(({ startedAt }) => Date.parse(startedAt) < positionMs);
+    const earlier = view.decoded.nodes().filter(({ startedAt }) => isoTimeMs(startedAt) < positionMs);
     const answers = await Promise.all(earlier.map(({ id }) => askPeer(connection, id)));
     const ageMs = clock.nowMs() - positionMs;
     return answers.some(

@@ -9,6 +9,7 @@ import { decodeSuccession } from '../records/record-codec.ts';
 import { SINGLE } from '../records/record-kind.ts';
 import { SUCCESSION_SUBJECT } from '../subjects.ts';
 import { DecodedRows } from './decoded-rows.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 
 export const HISTORY_SUBJECT = HISTORY.subject(SINGLE);
 
@@ -60,6 +61,6 @@ function historyIn(bytes: Buffer): History {
 function historyInSuccession(bytes: Buffer): History {
   const succession = decodeSuccession(bytes);
   const id = succession.sessionEpoch ?? `${succession.from} ${succession.applied}`;
-  const sinceMs = Date.parse(LEADING_TIME.exec(id)?.[0] ?? '') || 0;
+  const sinceMs = isoTimeMs(LEADING_TIME.exec(id)?.[0] ?? '') || 0;
   return { id, sinceMs, upTo: succession.v === 2 ? succession.upTo : 0 };
 }

@@ -19,6 +19,7 @@ import * as x509 from '@peculiar/x509';
 import { isWildcard } from '../../contracts/config/address.ts';
 import { fixedNamesOf, type Config, type NodeConfig } from '../../contracts/config/config.ts';
 import { PredastoreError, messageOf, rootCodeOf } from '../../base/core/errors.ts';
+import { certificateTimeMs } from '../../base/core/time-text.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import {
@@ -178,14 +179,14 @@ async function issueServer(
   { issuer, names, files }: ServerPlan,
 ): Promise<void> {
   const keys = await webcrypto.subtle.generateKey(S3_ALGORITHM, true, ['sign', 'verify']);
-  const notBefore = clock.nowMs() - BACKDATE_MS;
-  const notAfter = Math.min(notBefore + SERVER_DAYS * DAY_MS, issuer.certificate.notAfter.getTime());
+  const notBeforeMs = clock.nowMs() - BACKDATE_MS;
+  const notAfterMs = Math.min(notBeforeMs + SERVER_DAYS * DAY_MS, issuer.certificate.notAfter.getTime());
   const certificate = await x509.X509CertificateGenerator.create({
     serialNumber: newSerial(random),
     subject: 'CN=Predastore S3 endpoint',
     issuer: issuer.certificate.subjectName,
-    notBefore: new Date(notBefore),
-    notAfter: new Date(notAfter),
+    notBefore: new Date(notBeforeMs),
+    notAfter: new Date(notAfterMs),
     signingAlgorithm: S3_ALGORITHM,
     publicKey: keys.publicKey,
     signingKey: issuer.key,
@@ -221,8 +222,8 @@ async function serverIsCurrent(
     return (
       server !== undefined &&
       // A machine without a real-time clock may have issued it decades in the past or the future.
-      Date.parse(server.validFrom) <= nowMs &&
-      Date.parse(server.validTo) - nowMs > RENEW_BEFORE_MS &&
+      certificateTimeMs(server.validFrom) <= nowMs &&
+      certificateTimeMs(server.validTo) - nowMs > RENEW_BEFORE_MS &&
       isSignedBy(server, issuer) &&
       names.every((name) => isNamed(server, name)) &&
       (issuer.bridge === undefined || (bridge !== undefined && isSignedBy(bridge, authority)))

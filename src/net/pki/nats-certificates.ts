@@ -20,11 +20,12 @@ import { deriveSecret } from '../../base/platform/master-key.ts';
 import type { Random } from '../../base/platform/random.ts';
 import { caCertificatePem } from './ca-certificate.ts';
 import { loadX509 } from './load-x509.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 
 const ALGORITHM = { name: 'Ed25519' };
 /** The certificates last as long as the cluster key. RFC 5280, 4.1.2.5 defines the date for "no expiry". */
-const NOT_BEFORE = new Date('2000-01-01T00:00:00Z');
-const NOT_AFTER = new Date('9999-12-31T23:59:59Z');
+const NOT_BEFORE = new Date(isoTimeMs('2000-01-01T00:00:00Z'));
+const NOT_AFTER = new Date(isoTimeMs('9999-12-31T23:59:59Z'));
 const SERIAL_BYTES = 16;
 const AUTHORITY_NAME = 'Predastore NATS authority';
 

@@ -10,6 +10,7 @@
 import { X509Certificate } from 'node:crypto';
 import { hostname } from 'node:os';
 import { invalidConfig, messageOf } from '../../base/core/errors.ts';
+import { certificateTimeMs } from '../../base/core/time-text.ts';
 import {
   readCertificatePair,
   type CertificatePair,
@@ -81,7 +82,7 @@ export class ServedCertificate {
   }
 
   get expiresMs(): number {
-    return Date.parse(new X509Certificate(this.#current.cert).validTo);
+    return certificateTimeMs(new X509Certificate(this.#current.cert).validTo);
   }
 
   /** Calls `take` with the current certificate, and with each replacement. */

@@ -6,6 +6,7 @@ import { open, type FileHandle } from 'node:fs/promises';
 import { assert } from '../../base/core/assert.ts';
 import { pathExists } from '../../base/platform/if-exists.ts';
 import { isPredastoreError, messageOf, PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import { createFile, PRIVATE_MODE } from '../../base/platform/atomic-file.ts';
 import type { PeerId } from './transport.ts';
 
@@ -22,7 +23,10 @@ export const ED25519_SPKI_PREFIX = Buffer.from('302a300506032b6570032100', 'hex'
  * member.
  */
 export function certificateFieldsOf(peerId: PeerId) {
-  const [notBefore, notAfter] = [new Date('2000-01-01T00:00:00Z'), new Date('9999-12-31T23:59:59Z')];
+  const [notBefore, notAfter] = [
+    new Date(isoTimeMs('2000-01-01T00:00:00Z')),
+    new Date(isoTimeMs('9999-12-31T23:59:59Z')),
+  ];
   return { serialNumber: '01', name: `CN=${peerId}`, notBefore, notAfter };
 }
 

@@ -7,6 +7,7 @@ import { VERSION_5 } from '../../contracts/cluster-version.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { Versioned } from '../../metadata/records/commits.ts';
 import type { ObjectContext } from '../object-context.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 
 type Dates = Pick<ObjectRecord, 'modified' | 'arrived'>;
 
@@ -36,6 +37,6 @@ export function withArrivalAfter(
   return withStorableArrival(
     context,
     record,
-    Date.parse(record.arrived) - Date.parse(record.modified) >= LATE_MS,
+    isoTimeMs(record.arrived) - isoTimeMs(record.modified) >= LATE_MS,
   );
 }

@@ -21,6 +21,7 @@ import type { ObjectLocator, Replica } from '../object-store.ts';
 import { isLive } from '../read/find-record.ts';
 import { withStorableArrival } from './arrival.ts';
 import { isFutureStamp } from '../../base/core/time-stamps.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 
 const CHANCE_BYTES = 16;
 const NULL = { nullVersion: true } as const;
@@ -141,7 +142,7 @@ function placeAfter(
   const isOlder =
     current !== undefined &&
     current.modified > modified &&
-    !isFutureStamp(Date.parse(current.modified), context.clock.nowMs());
+    !isFutureStamp(isoTimeMs(current.modified), context.clock.nowMs());
   return {
     versionId: newVersionId(context, current?.versionId),
     modified: isOlder ? current.modified : modified,

@@ -8,6 +8,7 @@
 import { createHash } from 'node:crypto';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { composeEarlierVersionId } from '../../base/core/ids.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import type { ObjectAddress } from '../../metadata/tables/object-table.ts';
 import { versionsOfKey, type FoundRecord } from '../read/find-record.ts';
 import type { ObjectContext } from '../object-context.ts';
@@ -30,6 +31,6 @@ export async function withVersionId(
   const unique = createHash('sha256')
     .update([bucketId, key, record.etag, record.modified].join('\0'))
     .digest();
-  const versionId = composeEarlierVersionId(Date.parse(record.modified), unique, oldestId);
+  const versionId = composeEarlierVersionId(isoTimeMs(record.modified), unique, oldestId);
   return { ...record, versionId, nullVersion: true };
 }

@@ -38,6 +38,7 @@ import { removalVerdict, type ReplicationClaim } from '../removal.ts';
 import { dueTransition, hasTransitionTo, type AgedVersion } from '../transitions.ts';
 import type { MarkerDates } from './marker-dates.ts';
 import { BULK_DELETIONS_MAX } from '../../base/core/limits.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import { settled } from '../../base/platform/task.ts';
 import type { Throttle } from '../../base/platform/throttle.ts';
@@ -343,7 +344,7 @@ export class BucketWalk {
   }
 
   #judgeUpload({ key, id, initiated }: { key: string; id: string; initiated: string }): void {
-    const initiatedMs = Date.parse(initiated);
+    const initiatedMs = isoTimeMs(initiated);
     const due = uploadExpiry(this.#rules, { key, initiatedMs }, this.#parts.calendar);
     if (!this.#isDue(due)) return;
     void this.#begin(key, async () => {
@@ -361,7 +362,7 @@ export class BucketWalk {
       const listed = await multipart?.listParts(upload, after, PAGE_ROWS);
       if (listed?.kind !== 'page') return false;
       for (const { record } of listed.page.parts) {
-        const part = { key: upload.key, initiatedMs: Date.parse(record.modified) };
+        const part = { key: upload.key, initiatedMs: isoTimeMs(record.modified) };
         if (!this.#isDue(uploadExpiry(this.#rules, part, calendar))) return false;
         after = record.number;
       }

@@ -29,6 +29,7 @@ import { Throttle } from '../../base/platform/throttle.ts';
 import type { DeletionGate } from '../deletion-gate.ts';
 import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.ts';
 import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import { HOLD_TEXT_MAX } from '../../contracts/deletion-holds.ts';
 
 const MS_PER_SECOND = 1000;
@@ -145,7 +146,7 @@ export class Lifecycle {
 
   get #completedMs(): number {
     const lastEnd = this.#lease.record?.ended;
-    return lastEnd === undefined ? 0 : Date.parse(lastEnd.at);
+    return lastEnd === undefined ? 0 : isoTimeMs(lastEnd.at);
   }
 
   /** Makes the next check start a pass over every bucket, even if none is due. */
@@ -219,7 +220,7 @@ export class Lifecycle {
     if (ended === undefined || isAsked) return whole;
     const { dayMs, roundsToMidnight } = this.#limits.calendar;
     if (!roundsToMidnight) {
-      return Math.abs(clock.nowMs() - Date.parse(ended.at)) >= dayMs / DEBUG_PASSES_A_DAY ? whole : undefined;
+      return Math.abs(clock.nowMs() - isoTimeMs(ended.at)) >= dayMs / DEBUG_PASSES_A_DAY ? whole : undefined;
     }
     // A later day comes from another time. Two nodes that disagree must not repeat each other's pass forever.
     if (ended.day < day || (ended.day > day && clock.monotonicMs() - this.#wholePassMs >= dayMs))

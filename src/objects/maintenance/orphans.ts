@@ -24,6 +24,7 @@ import { writeTimeMs, type WriteId } from '../../base/core/ids.ts';
 import type { ReferencedBlob, BlobWalk } from '../../metadata/blobs/blob-walk.ts';
 import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts';
 import { SHARD_KEYS_PER_REQUEST_MAX, SHARDS_MAX } from '../../base/core/limits.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import { hasBytes } from '../../storage/placement/stripes.ts';
 import { decodeEmbeddedRecord } from '../write/embedded-record.ts';
 import { presencesOf } from '../../storage/shards/shard-presence.ts';
@@ -167,7 +168,7 @@ export class Orphans {
       await metadata.blobs.catchUp();
       const { stream } = metadata.blobs;
       const sawAllDisks = this.#seesAllDisks();
-      const look = await this.#look(state.notes.stream === '' ? Date.parse(stream) : -Infinity);
+      const look = await this.#look(state.notes.stream === '' ? isoTimeMs(stream) : -Infinity);
       if (this.#stopping.aborted) return;
       const { suspects } = look;
       const isAccepted = this.#accepted;

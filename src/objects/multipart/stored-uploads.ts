@@ -18,6 +18,7 @@ import type {
 } from '../multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import { composeWriteId } from '../../base/core/ids.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import { newKeyRecord } from '../customer-key.ts';
 import { bucketSurvivedCommit } from '../commit/bucket-condition.ts';
 import { commitUploadWithinQuota } from '../commit/within-quota.ts';
@@ -100,7 +101,7 @@ async function abortUpload(context: ObjectContext, request: AbortUploadRequest):
   if (upload === undefined) return { kind: 'no-such-upload' };
   if (
     request.initiatedMs !== undefined &&
-    secondOf(request.initiatedMs) !== secondOf(Date.parse(upload.record.initiated))
+    secondOf(request.initiatedMs) !== secondOf(isoTimeMs(upload.record.initiated))
   )
     return { kind: 'precondition-failed' };
   const outcome = await uploads.remove(address, { revision: upload.revision });

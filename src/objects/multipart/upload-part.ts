@@ -25,6 +25,7 @@ import type {
 import type { ObjectContext } from '../object-context.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { PART_BYTES_MAX } from '../../base/core/limits.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import { openSource } from '../read/read-source.ts';
 import { VERSION_6 } from '../../contracts/cluster-version.ts';
 
@@ -146,7 +147,7 @@ async function commit(
 /** A recovery must not take an upload for idle because its last part took long. */
 function withArrival({ clock, metadata }: ObjectContext, part: PartRecord): PartRecord {
   const nowMs = clock.nowMs();
-  const isSlow = nowMs > Date.parse(part.modified) + SLOW_PART_MS;
+  const isSlow = nowMs > isoTimeMs(part.modified) + SLOW_PART_MS;
   if (!isSlow || metadata.members.clusterVersion < VERSION_6) return part;
   return { ...part, arrived: new Date(nowMs).toISOString() };
 }

@@ -18,6 +18,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { BucketRecord, ObjectRecord, PartRecord } from '../../contracts/records.ts';
 import { NULL_VERSION, writeTimeMs, type NodeId, type WriteId } from '../../base/core/ids.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import {
   decoded,
   decodeNode,
@@ -245,10 +246,10 @@ class LaterWrites implements BaseView {
   #isForeign({ write, sealed: { at, record } }: FoundEmbeddedRecord): boolean {
     const { foreignUntilMs, view } = this.#plan;
     if (foreignUntilMs === 0) return false;
-    if (at !== undefined && at[0] !== Date.parse(view.stream)) {
+    if (at !== undefined && at[0] !== isoTimeMs(view.stream)) {
       const restored = decoded(view.recordAt(SUCCESSION_SUBJECT), decodeSuccession)?.record;
       const wasKnown =
-        restored !== undefined && at[0] === Date.parse(restored.from) && at[1] < restored.applied;
+        restored !== undefined && at[0] === isoTimeMs(restored.from) && at[1] < restored.applied;
       // The restored metadata had deleted such a write, and the other disks have reclaimed it.
       return !(wasKnown && this.#blobs.lacksShard(record));
     }
@@ -268,14 +269,14 @@ class LaterWrites implements BaseView {
   #wasBucketDeleted({ id, name, created }: EmbeddedBucket, isForeign: boolean): boolean {
     const namesake = this.#buckets.find((bucket) => bucket.name === name);
     if (namesake?.id === id) return false;
-    if (namesake !== undefined) return created <= namesake.created || Date.parse(created) <= this.appliedMs;
-    return !isForeign && Date.parse(created) + CLOCK_SLACK_MS < this.appliedMs;
+    if (namesake !== undefined) return created <= namesake.created || isoTimeMs(created) <= this.appliedMs;
+    return !isForeign && isoTimeMs(created) + CLOCK_SLACK_MS < this.appliedMs;
   }
 
   #hadUploadEnded({ bucket, upload, key, of }: EmbeddedPart, known: Group, ignoresDate: boolean): boolean {
     if (this.#plan.view.recordAt(uploadSubject(bucket, upload, key)) !== undefined) return false;
     if (known.length > 0) return true;
-    return !ignoresDate && of !== undefined && Date.parse(of.initiated) + CLOCK_SLACK_MS < this.appliedMs;
+    return !ignoresDate && of !== undefined && isoTimeMs(of.initiated) + CLOCK_SLACK_MS < this.appliedMs;
   }
 
   /**

@@ -44,6 +44,7 @@ import type { BucketRecord, ObjectRecord, PartRecord, UploadRecord } from '../..
 import { assert } from '../../base/core/assert.ts';
 import { NULL_VERSION, versionIdBytes, writeTimeMs, type WriteId } from '../../base/core/ids.ts';
 import { MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import type { BackupFile } from './backup-directory.ts';
 import type { BackupHeader } from './backup-format.ts';
 import type { FoundEmbeddedRecord, EmbeddedRecordTable } from './embedded-record-table.ts';
@@ -271,7 +272,7 @@ class MetadataRebuild {
     // whether its stream was the first.
     const restored = copy?.summary.stream ?? (predecessorOf(view).continues && view.stream);
     this.#idle = new IdleUploads(view, () => ({
-      restoredMs: restored === undefined ? -Infinity : Date.parse(restored),
+      restoredMs: restored === undefined ? -Infinity : isoTimeMs(restored),
       sourceMs: this.#fates.order.sourceMs,
       isDecided: (id) => plan.base?.isComplete === true || this.#replay?.decidesUpload(id) === true,
     }));
@@ -609,7 +610,7 @@ class MetadataRebuild {
     const initiated = uploadOf(seals)?.initiated;
     if (first === undefined) return true;
     if (seals.some((found) => this.#fates.order.isAfterSource(found))) return false;
-    const begunMs = initiated === undefined ? writeTimeMs(first.write) : Date.parse(initiated);
+    const begunMs = initiated === undefined ? writeTimeMs(first.write) : isoTimeMs(initiated);
     return this.#fates.precedesCopy(begunMs, CLOCK_SLACK_MS);
   }
 }

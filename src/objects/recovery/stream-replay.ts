@@ -8,6 +8,7 @@
 // Snapshots are not replayed, because a snapshot would hold the rebuilt state and not the one of its time.
 
 import { writeTimeMs } from '../../base/core/ids.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import { latestFirst } from '../../metadata/recovery/history-order.ts';
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import { decodeBucket, decoded, decodeObject, encodeObject } from '../../metadata/records/record-codec.ts';
@@ -91,7 +92,7 @@ export class StreamReplay {
   }
 
   #positionOf({ sealed: { at } }: FoundEmbeddedRecord): number | undefined {
-    return at?.[0] === Date.parse(this.#stream.created) ? at[1] : undefined;
+    return at?.[0] === isoTimeMs(this.#stream.created) ? at[1] : undefined;
   }
 
   #endsBefore(found: FoundEmbeddedRecord): boolean {

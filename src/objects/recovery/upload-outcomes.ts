@@ -12,6 +12,7 @@
 import { createHash } from 'node:crypto';
 import { composeVersionId } from '../../base/core/ids.ts';
 import { MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import { VERSION_5, VERSION_6 } from '../../contracts/cluster-version.ts';
 import type { AccessKeyRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import { parsed } from '../../contracts/stored-fields.ts';
@@ -47,7 +48,7 @@ export function lastPartTime(parts: readonly PartRecord[]): string {
 
 /** A repeated completion finds the version with this id, and adds no second one. */
 export function guessedVersionId({ id }: UploadRecord, modified: string): string {
-  return composeVersionId(Date.parse(modified), createHash('sha256').update(id).digest(), undefined);
+  return composeVersionId(isoTimeMs(modified), createHash('sha256').update(id).digest(), undefined);
 }
 
 /** Builds the object as CompleteMultipartUpload did, but with the time and version of its last part. */
@@ -96,7 +97,7 @@ export class IdleUploads {
     // Before cluster version 5, the view does not show whether an earlier recovery has reopened the upload.
     if (this.#view.decoded.clusterVersion < VERSION_5) return false;
     const { sourceMs, isDecided } = this.#evidence();
-    const wasOpenBefore = Date.parse(upload.initiated) < this.#reopenedMs() + CLOCK_SLACK_MS;
+    const wasOpenBefore = isoTimeMs(upload.initiated) < this.#reopenedMs() + CLOCK_SLACK_MS;
     if (wasOpenBefore && upload.idleAfter !== lastPartTime(parts)) return false;
     if (isDecided(upload.id)) return true;
     if (this.#continued.has(upload.id)) return false;
@@ -131,7 +132,7 @@ export class IdleUploads {
   #reopenedMs(): number {
     const earlier = parsed(recoveryFields, this.#view.recordAt(RECOVERY_SUBJECT)?.record);
     if (earlier === undefined) return -Infinity;
-    const sinceMs = Date.parse(earlier.since);
+    const sinceMs = isoTimeMs(earlier.since);
     return earlier.reportedBy === undefined ? Math.min(sinceMs, this.#evidence().restoredMs) : sinceMs;
   }
 
@@ -141,7 +142,7 @@ export class IdleUploads {
 
   /** A part is dated by its start. Before cluster version 6, a slow one does not record its arrival. */
   #arrivalMs({ modified, arrived = modified, size }: PartRecord): number {
-    return Date.parse(arrived) + (this.#isVersion6 ? 0 : size / UPLOAD_BYTES_PER_MS);
+    return isoTimeMs(arrived) + (this.#isVersion6 ? 0 : size / UPLOAD_BYTES_PER_MS);
   }
 
   *#uploadsIn(bucketId: string): Generator<UploadRecord> {

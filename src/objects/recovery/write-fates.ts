@@ -4,6 +4,7 @@
 import type { BlobRecord } from '../../contracts/records.ts';
 import { NULL_VERSION, writerOf, writeTimeMs, type WriteId } from '../../base/core/ids.ts';
 import { RECLAIM_GRACE_MIN_MS } from '../../base/core/limits.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import { uploadSubject, versionName } from '../../metadata/subjects.ts';
 import type { View } from '../../metadata/view/view.ts';
 import type { EmbeddedBucket, EmbeddedRecord } from '../write/embedded-record.ts';
@@ -166,7 +167,7 @@ export class WriteFates {
     if (this.#bucketsBefore.has(id)) return true;
     if (this.order.isAfterSource(found)) return false;
     if (namesake !== undefined && created <= namesake.created) return true;
-    return this.precedesCopy(Date.parse(created), CLOCK_SLACK_MS);
+    return this.precedesCopy(isoTimeMs(created), CLOCK_SLACK_MS);
   }
 }
 

@@ -17,6 +17,7 @@ import {
   type WriteId,
 } from '../../base/core/ids.ts';
 import { SHARD_TURN_TIMEOUT_MS } from '../../base/core/limits.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import type { EmbeddedRecordTable, FoundEmbeddedRecord } from './embedded-record-table.ts';
 
 /** Clocks of nodes differ by less. */
@@ -65,19 +66,19 @@ export class WriteOrder {
   isAfterSource(found: FoundEmbeddedRecord): boolean {
     const { at } = found.sealed;
     if (at === undefined || this.#source === undefined || at[1] < this.#source.applied) return false;
-    if (this.#source.supersedes?.some((stream) => Date.parse(stream) === at[0]) === true) return false;
+    if (this.#source.supersedes?.some((stream) => isoTimeMs(stream) === at[0]) === true) return false;
     return isBackdated(found) || !this.precedesStart(found.write);
   }
 
   /** Whether the shards were written before the last change of the source. The commit may be later. */
   isBeforeSource({ sealed: { at } }: FoundEmbeddedRecord): boolean {
     const source = this.#source;
-    return source !== undefined && at?.[0] === Date.parse(source.stream) && at[1] < source.applied;
+    return source !== undefined && at?.[0] === isoTimeMs(source.stream) && at[1] < source.applied;
   }
 
   /** Whether the source knows that the node of the write has started again since. */
   precedesStart(write: WriteId): boolean {
-    const startedMs = Date.parse(this.#source?.startedAt(writerOf(write)) ?? '');
+    const startedMs = isoTimeMs(this.#source?.startedAt(writerOf(write)) ?? '');
     return writeTimeMs(write) < startedMs && !this.isFuture(startedMs);
   }
 
@@ -111,8 +112,7 @@ export class WriteOrder {
       if (!writes.has(other)) return this.isAfterSource(write) || this.#followsFutureRecord(write, other);
       if (otherWrite === undefined) return false;
       // An append inherits the date of its object if that is in the future.
-      const isOneAhead =
-        this.isFuture(Date.parse(one.modified)) !== this.isFuture(Date.parse(other.modified));
+      const isOneAhead = this.isFuture(isoTimeMs(one.modified)) !== this.isFuture(isoTimeMs(other.modified));
       const isOneWrong = isOneAhead || this.#isMisdated(write) !== this.#isMisdated(otherWrite);
       return isOneWrong && this.compare(write, otherWrite) > 0;
     };
@@ -121,7 +121,7 @@ export class WriteOrder {
 
   #followsFutureRecord({ write }: FoundEmbeddedRecord, { modified }: Written): boolean {
     const beganMs = writeTimeMs(write);
-    return beganMs > this.sourceMs && !this.isFuture(beganMs) && this.isFuture(Date.parse(modified));
+    return beganMs > this.sourceMs && !this.isFuture(beganMs) && this.isFuture(isoTimeMs(modified));
   }
 
   /** Undefined for an object that was made of parts, and for a version whose place its sender chose. */
@@ -133,7 +133,7 @@ export class WriteOrder {
     const isGiven =
       record.replication === 'REPLICA' ||
       (record.versionId !== undefined &&
-        Math.abs(Date.parse(record.modified) - writeTimeMs(write)) > CLOCK_SLACK_MS);
+        Math.abs(isoTimeMs(record.modified) - writeTimeMs(write)) > CLOCK_SLACK_MS);
     return isGiven || sealed.upload !== undefined ? undefined : { write, sealed };
   }
 
@@ -144,7 +144,7 @@ export class WriteOrder {
   #timeOf({ stream, timeMs, knows }: RecoverySource): number {
     if (timeMs !== undefined && !this.isFuture(timeMs)) return timeMs;
     const plausible = (oneMs: number): number => (this.isFuture(oneMs) ? 0 : oneMs);
-    let newestMs = plausible(Date.parse(stream) || 0);
+    let newestMs = plausible(isoTimeMs(stream) || 0);
     for (const group of this.#seals.groups())
       for (const { write } of group)
         if (knows(write)) newestMs = Math.max(newestMs, plausible(writeTimeMs(write)));

@@ -43,6 +43,7 @@ import { checksumsOf, storeBody, type StoredBody } from './store-body.ts';
 import { haveSameOrigins } from '../../contracts/blob-origin.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { releaseBody, type IncomingBody } from '../../base/core/body.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 import type { Reservation } from '../../metadata/quota/quota-gate.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { PutOutcome, PutRequest } from '../object-store.ts';
@@ -173,7 +174,7 @@ function lateArrival(
   version: Partial<ObjectRecord>,
 ): Partial<Pick<ObjectRecord, 'modified' | 'arrived'>> {
   const nowMs = context.clock.nowMs();
-  if (nowMs - Date.parse(started) < LATE_MS) return {};
+  if (nowMs - isoTimeMs(started) < LATE_MS) return {};
   const isTimeTrusted = replica !== undefined && replica.arrived === undefined;
   if (isTimeTrusted) return {};
   const dates = { modified: version.modified ?? started, arrived: new Date(nowMs).toISOString() };

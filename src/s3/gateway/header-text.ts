@@ -3,6 +3,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { LRUCache } from 'lru-cache';
 import { bytesOfText, textOfBytes } from '../../base/core/text.ts';
+import { isoTimeMs } from '../../base/core/time-text.ts';
 
 // eslint-disable-next-line no-control-regex -- what a header cannot carry has to be found
 const UNSENDABLE = /[\u0000-\u0008\u000a-\u001f\u007f]/;
@@ -35,14 +36,14 @@ const ISO_TIME = /^(\d{4}-\d\d-\d\d)T((?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d)(?:\.\d+
 /** `Date` takes as long to parse and print a day as all other headers of a reply take. */
 const httpDays = new LRUCache<string, string>({
   max: 1024,
-  memoMethod: (day) => /^.*(?= 00:00:00 GMT$)/.exec(new Date(day).toUTCString())?.[0] ?? '',
+  memoMethod: (day) => /^.*(?= 00:00:00 GMT$)/.exec(new Date(isoTimeMs(day)).toUTCString())?.[0] ?? '',
 });
 
 /** Converts a time from ISO 8601 to the format of RFC 9110. */
 export function httpDateOf(time: string): string {
   const parts = ISO_TIME.exec(time);
   const day = parts?.[1] === undefined ? '' : httpDays.memo(parts[1]);
-  return day === '' ? new Date(time).toUTCString() : `${day} ${parts?.[2] ?? ''} GMT`;
+  return day === '' ? new Date(isoTimeMs(time)).toUTCString() : `${day} ${parts?.[2] ?? ''} GMT`;
 }
 
 /** Drops what is `undefined`, so that parameters carry only what was given. */

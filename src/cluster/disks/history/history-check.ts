@@ -9,6 +9,7 @@ import { composeWriteId, nodeId, writeTimeMs, type WriteId } from '../../../base
 import { isFutureStamp } from '../../../base/core/time-stamps.ts';
 import { decodeEmbeddedRecord, type EmbeddedRecord } from '../../../objects/write/embedded-record.ts';
 import type { ShardKey } from '../../../base/core/shard-key.ts';
+import { isoTimeMs } from '../../../base/core/time-text.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
 import { nextTurn, type Clock } from '../../../base/platform/clock.ts';
 import type { Disk } from '../../../storage/disks/disk.ts';
@@ -135,7 +136,7 @@ async function followsDescription(
 ): Promise<boolean> {
   const record = await recordOf(disk, shard);
   const at = typeof record === 'string' ? undefined : record.at;
-  return at?.[0] === Date.parse(stream) && at[1] >= position;
+  return at?.[0] === isoTimeMs(stream) && at[1] >= position;
 }
 
 /** A client chose the key, so it is encoded as in a URL and cannot pass for a part of the message. */

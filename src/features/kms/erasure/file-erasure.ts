@@ -26,6 +26,7 @@ import { PRIVATE_MODE, replaceFile } from '../../../base/platform/atomic-file.ts
 import { spaceAccountsOf } from '../../../base/platform/space-account.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { counted } from '../../../base/core/amounts.ts';
+import { isoTimeMs } from '../../../base/core/time-text.ts';
 import { filesBelow, KeySearch, versionOfFile } from './key-search.ts';
 
 /** Corrupt pages can make LMDB end the process, which must not happen at every start. */
@@ -163,7 +164,7 @@ export class FileErasure {
   /** Backups that were begun after the last deletion are not read. */
   async #oldBackups({ records, revision }: DeletedKeys): Promise<readonly string[]> {
     const backups = await new BackupDirectory(this.#parts.directories.metadataCopies, systemFiles).copies();
-    const dueMs = records.reduce((last, { deletes = '' }) => Math.max(last, Date.parse(deletes)), 0);
+    const dueMs = records.reduce((last, { deletes = '' }) => Math.max(last, isoTimeMs(deletes)), 0);
     return backups
       .filter(({ applied, takenMs }) => !(applied >= revision && takenMs >= dueMs))
       .map(({ path }) => path);

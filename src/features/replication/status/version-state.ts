@@ -9,6 +9,7 @@ import { ruleMatches } from '../../../objects/expiry.ts';
 import { isLocalMarker } from '../../../objects/removal.ts';
 import { replicationRules } from '../../../objects/replication-rules.ts';
 import type { ReplicationSites } from '../sites/replication-sites.ts';
+import { isoTimeMs } from '../../../base/core/time-text.ts';
 
 type Version = Pick<ListedVersion, 'key' | 'record'>;
 
@@ -89,7 +90,7 @@ function statesLeftOut(
 
 function pending({ size, modified, revised = {} }: Version['record'], pendingWork: PendingWork): Verdict {
   const times = pendingWork === 'changes' ? [modified, ...Object.values(revised)] : [modified];
-  const sinceMs = Math.max(...times.map((time) => Date.parse(time)));
+  const sinceMs = Math.max(...times.map((time) => isoTimeMs(time)));
   return { state: 'pending', bytes: pendingWork === 'bytes' ? size : 0, sinceMs };
 }
 

@@ -9,6 +9,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
 import { composeEarlierVersionId, composeVersionId } from '../../../base/core/ids.ts';
+import { isoTimeMs } from '../../../base/core/time-text.ts';
 import type { BlobHolder } from '../../../metadata/ledger/blob-holders.ts';
 import type { CommitOutcome, ViewCondition } from '../../../metadata/records/commits.ts';
 import { REVISED } from '../../../metadata/records/event-note.ts';
@@ -108,7 +109,7 @@ function markerAfter(
   // An object from before versioning must still get the id under which other sites have it, which is the id
   // that it has below the lost version (commit/null-version-id.ts).
   const olderId =
-    older.versionId ?? composeEarlierVersionId(Date.parse(older.modified), NO_RANDOM_BYTES, lost.versionId);
+    older.versionId ?? composeEarlierVersionId(isoTimeMs(older.modified), NO_RANDOM_BYTES, lost.versionId);
   return {
     v: 1,
     // Without random bytes, the id is below that of a version with the same stamp, and shows the cause.

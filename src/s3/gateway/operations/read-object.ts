@@ -13,6 +13,7 @@ import { headerValue, sendableText } from '../header-text.ts';
 import { sandboxHeaders } from '../object-sandbox.ts';
 import type { GatewayReply, GatewayRequest } from '../operation.ts';
 import { isFutureStamp } from '../../../base/core/time-stamps.ts';
+import { httpTimeMs } from '../../../base/core/time-text.ts';
 
 type Parameters = RequestOf<'HeadObject'>;
 
@@ -97,7 +98,7 @@ function guardOf(
 ): Pick<Parameters, 'IfMatch' | 'IfUnmodifiedSince'> | undefined {
   if ((IfMatch ?? IfUnmodifiedSince) !== undefined) return undefined;
   if (/^"[^"]*"$/.test(validator)) return { IfMatch: validator };
-  const timeMs = Date.parse(validator);
+  const timeMs = httpTimeMs(validator);
   // Every object that has replaced one with a future date would pass the precondition.
   return Number.isNaN(timeMs) || isFutureStamp(timeMs, nowMs) ? undefined : { IfUnmodifiedSince: validator };
 }

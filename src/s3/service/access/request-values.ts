@@ -37,6 +37,7 @@ import { DAY_MS } from '../../../base/platform/clock.ts';
 import { namedUpload } from '../multipart/default-grants.ts';
 import { requestedKmsKey, type RequestedEncryption } from '../encryption/rules.ts';
 import type { ServiceParts } from '../handler.ts';
+import { isoTimeMs } from '../../../base/core/time-text.ts';
 
 export interface ValueSources {
   readonly context: CallContext;
@@ -316,7 +317,7 @@ function arrivalMsOf({ context, nowMs }: ValueSources): number {
 function remainingRetentionDays({ request, nowMs }: ValueSources): string | undefined {
   const { until, days } = lockOf(request);
   if (days !== undefined) return String(days);
-  const untilMs = until === undefined ? Number.NaN : Date.parse(until);
+  const untilMs = until === undefined ? Number.NaN : isoTimeMs(until);
   return Number.isNaN(untilMs) ? undefined : String(Math.ceil((untilMs - nowMs) / DAY_MS));
 }
 

@@ -5,6 +5,7 @@
 
 import type { BucketRecord, ObjectRecord, UploadRecord } from '../../../contracts/records.ts';
 import { ageStartMs, AWS_CALENDAR, currentExpiry, rulesOf, uploadExpiry } from '../../../objects/expiry.ts';
+import { isoTimeMs } from '../../../base/core/time-text.ts';
 
 /** Of the current version of a key. */
 export function expirationFieldOf(
@@ -25,7 +26,7 @@ export function abortFieldsOf(
   bucket: BucketRecord,
   { key, initiated }: Pick<UploadRecord, 'key' | 'initiated'>,
 ): { readonly AbortDate?: string; readonly AbortRuleId?: string } {
-  const due = uploadExpiry(rulesOf(bucket), { key, initiatedMs: Date.parse(initiated) }, AWS_CALENDAR);
+  const due = uploadExpiry(rulesOf(bucket), { key, initiatedMs: isoTimeMs(initiated) }, AWS_CALENDAR);
   if (due === undefined) return {};
   return { AbortDate: new Date(due.atMs).toISOString(), AbortRuleId: due.ruleId };
 }

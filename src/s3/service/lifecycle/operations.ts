@@ -6,8 +6,9 @@ import type { ServiceParts } from '../handler.ts';
 import type { LifecycleFilter, LifecycleRule } from '../../../contracts/bucket-settings.ts';
 import { invalidArgument, invalidRequest, malformedXml } from '../../../contracts/s3-errors.ts';
 import { LIFECYCLE_RULES_MAX, RULE_ID_CHARACTERS_MAX } from '../../../base/core/limits.ts';
-import { DAY_MS } from '../../../base/platform/clock.ts';
+import { isoTimeMs } from '../../../base/core/time-text.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
+import { ruleDateMs } from '../../../objects/expiry.ts';
 
 export const lifecycleOperations = (parts: ServiceParts) =>
   onBucket(parts, {
@@ -147,9 +148,8 @@ function requirePositive(days: number, message: string): void {
 }
 
 function requireMidnight(date: string): void {
-  const timeMs = Date.parse(date);
-  if (Number.isNaN(timeMs)) throw malformedXml('Write Date like 2030-01-01T00:00:00Z.');
-  if (timeMs % DAY_MS !== 0) throw invalidArgument("'Date' must be at midnight GMT");
+  if (Number.isNaN(isoTimeMs(date))) throw malformedXml('Write Date like 2030-01-01T00:00:00Z.');
+  if (ruleDateMs(date) === undefined) throw invalidArgument("'Date' must be at midnight GMT");
 }
 
 /** The id is deterministic, so that a repeated request changes nothing. */

@@ -6,6 +6,7 @@ import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { ObjectRecord } from '../../../contracts/records.ts';
 import { invalidArgument, invalidRequest, malformedXml, S3Error } from '../../../contracts/s3-errors.ts';
 import { PART_BYTES_MIN } from '../../../base/core/limits.ts';
+import { httpTimeMs } from '../../../base/core/time-text.ts';
 import type {
   CompletedPart,
   CompleteUploadOutcome,
@@ -196,7 +197,7 @@ export function abortMultipartUpload(parts: ServiceParts): TypedHandler<'AbortMu
 /** A future time is ignored, as in other date preconditions (RFC 9110, 13.1.3). */
 function initiatedOf(text: string | undefined, nowMs: number): { initiatedMs?: number } {
   if (text === undefined) return {};
-  const initiatedMs = Date.parse(text);
+  const initiatedMs = httpTimeMs(text);
   if (Number.isNaN(initiatedMs)) throw invalidArgument('The time is not valid', INITIATED_HEADER, text);
   return initiatedMs > nowMs ? {} : { initiatedMs };
 }

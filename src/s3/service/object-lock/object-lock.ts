@@ -11,6 +11,7 @@ import {
   type S3Error,
 } from '../../../contracts/s3-errors.ts';
 import type { IncomingBody } from '../../../base/core/body.ts';
+import { zonedTimeMs } from '../../../base/core/time-text.ts';
 import { carriesDigest, type BodyClaims } from '../objects/checksums.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
@@ -28,8 +29,6 @@ interface LockFields {
 const MODE_HEADER = 'x-amz-object-lock-mode';
 const UNTIL_HEADER = 'x-amz-object-lock-retain-until-date';
 const HOLD_HEADER = 'x-amz-object-lock-legal-hold';
-/** The time zone is required, so that the instant is unambiguous. */
-const ISO_8601 = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d{1,9})?)?(Z|[+-]\d\d:\d\d)$/;
 
 /** Validates the lock of a new version, in S3's order. `requireLockable` checks the bucket later. */
 export function requestedLock(request: LockFields, nowMs: number): Lock {
@@ -61,23 +60,17 @@ export function requestedRetention(
 ): RetentionRecord | undefined {
   const { Mode: mode, RetainUntilDate: until } = retention;
   if (mode === undefined && until === undefined) return undefined;
-  if (mode === undefined || until === undefined || momentOf(until) === undefined)
+  if (mode === undefined || until === undefined || Number.isNaN(zonedTimeMs(until)))
     throw malformedXml('Send both Mode and a RetainUntilDate like 2030-01-01T00:00:00Z, or neither.');
   return { mode, until: retainUntil(until, 'RetainUntilDate', nowMs) };
 }
 
 function retainUntil(text: string, argument: string, nowMs: number): string {
-  const moment = momentOf(text);
-  if (moment === undefined)
+  const untilMs = zonedTimeMs(text);
+  if (Number.isNaN(untilMs))
     throw invalidArgument('The retain until date must be provided in ISO 8601 format', argument, text);
-  if (moment.getTime() <= nowMs)
-    throw invalidArgument('The retain until date must be in the future!', argument, text);
-  return moment.toISOString();
-}
-
-function momentOf(text: string): Date | undefined {
-  const moment = new Date(ISO_8601.test(text) ? text : Number.NaN);
-  return Number.isNaN(moment.getTime()) ? undefined : moment;
+  if (untilMs <= nowMs) throw invalidArgument('The retain until date must be in the future!', argument, text);
+  return new Date(untilMs).toISOString();
 }
 
 export function isLock({ retention, legalHold }: Lock): boolean {

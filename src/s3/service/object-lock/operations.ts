@@ -5,6 +5,7 @@ import type { DefaultRetention, ObjectLockSettings } from '../../../contracts/bu
 import type { ObjectProperties, RetentionRecord, BucketRecord } from '../../../contracts/records.ts';
 import { invalidArgument, malformedXml, S3Error } from '../../../contracts/s3-errors.ts';
 import { RETENTION_DAYS_MAX, RETENTION_YEARS_MAX } from '../../../base/core/limits.ts';
+import { isoTimeMs } from '../../../base/core/time-text.ts';
 import { coversRetention, mayRetain } from '../../../objects/object-lock.ts';
 import { changeBucket, onBucket, withSetting, requiredSetting } from '../bucket-settings.ts';
 import { type ServiceParts, resultHandlers } from '../handler.ts';
@@ -109,7 +110,7 @@ function isSupersededReplicaChange(
   const { ReplicaModified: changedAt, BypassGovernanceRetention: asksBypass = false } = request;
   if (changedAt === undefined) return false;
   const storedAt = stored.revised?.retention;
-  if (storedAt !== undefined && Date.parse(changedAt) <= Date.parse(storedAt)) return true;
+  if (storedAt !== undefined && isoTimeMs(changedAt) <= isoTimeMs(storedAt)) return true;
   // The source must report a missing permission, which an operator can grant.
   const lacksPermission = asksBypass && stored.retention?.mode === 'GOVERNANCE';
   return !lacksPermission && coversRetention(stored, sent);

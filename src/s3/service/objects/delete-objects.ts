@@ -4,6 +4,7 @@ import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
 import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import { BULK_DELETIONS_MAX, DELETIONS_PER_REQUEST_MAX } from '../../../base/core/limits.ts';
+import { httpTimeMs } from '../../../base/core/time-text.ts';
 import type { Conditions, RemoveOutcome, RemoveRequest } from '../../../objects/object-store.ts';
 import { Limiter } from '../../../base/platform/limiter.ts';
 import { authorizeBucket, findBucket, noSuchBucket, refusedKeys } from '../access/access.ts';
@@ -179,7 +180,7 @@ type ConditionalRemoval = Pick<
 /** AWS supports the time and size preconditions only for directory buckets. Here every bucket does. */
 function removalConditionsOf(request: ConditionalRemoval): Conditions {
   const { IfMatch, IfMatchLastModifiedTime: time, IfMatchSize } = request;
-  if (time !== undefined && Number.isNaN(Date.parse(time)))
+  if (time !== undefined && Number.isNaN(httpTimeMs(time)))
     throw invalidArgument('The time is not valid', 'x-amz-if-match-last-modified-time', time);
   return definedFields<Conditions>({
     ifMatch: IfMatch,

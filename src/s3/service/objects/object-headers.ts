@@ -6,6 +6,7 @@ import type { BucketRecord, ObjectProperties, ObjectRecord } from '../../../cont
 import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import { STORAGE_CLASS_DEFAULT, STORAGE_CLASSES } from '../../../contracts/storage-classes.ts';
 import { USER_METADATA_BYTES_MAX } from '../../../base/core/limits.ts';
+import { zonedTimeMs } from '../../../base/core/time-text.ts';
 import { checkKey } from '../../gateway/request-target.ts';
 import { definedFields } from '../handler.ts';
 
@@ -15,7 +16,6 @@ export type ContentFields = Partial<Record<ContentField, string>>;
 const CONTENT_TYPE_DEFAULT = 'binary/octet-stream';
 
 /** Go's SDK structs carry times as RFC 3339; HTTP wants its own form. */
-const RFC_3339 = /^\d{4}-\d\d-\d\dT/;
 
 /** The content headers and user metadata to store with a new object. */
 export function contentOf(
@@ -65,9 +65,8 @@ function userMetadataOf(metadata: Readonly<Record<string, string>> | undefined):
  * Converts an RFC 3339 time to an HTTP date. Other text is unchanged, because S3 stores any text in Expires.
  */
 function httpDateOf(text: string): string {
-  if (!RFC_3339.test(text)) return text;
-  const time = new Date(text);
-  return Number.isNaN(time.getTime()) ? text : time.toUTCString();
+  const timeMs = zonedTimeMs(text);
+  return Number.isNaN(timeMs) ? text : new Date(timeMs).toUTCString();
 }
 
 // The storage class and website redirect of an object.

@@ -3,6 +3,7 @@
 
 import { partOf } from '../../../objects/read/range-header.ts';
 import { whenResolved, type MaybePromise } from '../../../base/core/maybe-promise.ts';
+import { isoTimeMs } from '../../../base/core/time-text.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
@@ -162,7 +163,7 @@ function validatorsOf(record: ObjectRecord): Record<string, string> {
   const { 'cache-control': cacheControl, expires } = record.headers;
   return {
     ETag: quoted(record.etag),
-    'Last-Modified': new Date(record.modified).toUTCString(),
+    'Last-Modified': new Date(isoTimeMs(record.modified)).toUTCString(),
     ...(cacheControl === undefined ? {} : { 'Cache-Control': cacheControl }),
     ...(expires === undefined ? {} : { Expires: expires }),
   };

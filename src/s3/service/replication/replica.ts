@@ -13,6 +13,7 @@ import { parseChecksum } from '../objects/checksums.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import { requireReplicaPermission, type ReplicaAction } from './permissions.ts';
 import { isFutureStamp } from '../../../base/core/time-stamps.ts';
+import { isoTimeMs } from '../../../base/core/time-text.ts';
 
 type ReplicaFields = BucketRequest &
   Pick<
@@ -120,7 +121,7 @@ export async function changeOfReplica(
 }
 
 function timeIn(parts: ServiceParts, text: string, header = MODIFIED_HEADER): string {
-  const timeMs = Date.parse(text);
+  const timeMs = isoTimeMs(text);
   if (Number.isNaN(timeMs) || timeMs < 0)
     throw invalidArgument('The replica time is not valid.', header, text);
   requireNotAhead(parts, timeMs, header, text);

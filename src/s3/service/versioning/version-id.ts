@@ -3,6 +3,7 @@
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import { isVersionId, looksLikeVersionId, NULL_VERSION, UNKNOWN_VERSION } from '../../../base/core/ids.ts';
+import { isoTimeMs } from '../../../base/core/time-text.ts';
 import { versionName, type DeleteMarkerFound } from '../../../objects/object-store.ts';
 import { noSuchKey } from '../objects/object-headers.ts';
 
@@ -50,6 +51,10 @@ export function deletedError({ marker, isNamed }: DeleteMarkerFound, key: string
   if (!isNamed) return new S3Error('NoSuchKey', undefined, { fields: noSuchKey(key).fields, headers });
   return new S3Error('MethodNotAllowed', undefined, {
     fields: { ResourceType: 'DeleteMarker' },
-    headers: { ...headers, 'Last-Modified': new Date(marker.modified).toUTCString(), Allow: 'DELETE' },
+    headers: {
+      ...headers,
+      'Last-Modified': new Date(isoTimeMs(marker.modified)).toUTCString(),
+      Allow: 'DELETE',
+    },
   });
 }

@@ -1,6 +1,7 @@
 // `predastore ls` lists buckets, objects or versions, and `stat` shows the metadata of a bucket or an object.
 
 import { bytesText } from '../../../base/core/amounts.ts';
+import { isoTimeMs } from '../../../base/core/time-text.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { LS, STAT } from '../declarations/objects.ts';
 import type { Input } from '../input.ts';
@@ -92,7 +93,7 @@ function inOrder({ Versions = [], DeleteMarkers = [] }: ReplyOf<'ListObjectVersi
     (one, other) =>
       Buffer.compare(Buffer.from(one.Key), Buffer.from(other.Key)) ||
       Number(other.IsLatest) - Number(one.IsLatest) ||
-      Date.parse(other.LastModified) - Date.parse(one.LastModified),
+      isoTimeMs(other.LastModified) - isoTimeMs(one.LastModified),
   );
 }
 

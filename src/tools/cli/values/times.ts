@@ -1,11 +1,12 @@
 // Parses the points in time of the command line, and says in words when one is.
 //
-// `Date.parse` is not used, because it guesses: it takes 48 for the year 2048, and 30 February for 2 March.
+// People type more forms than the parsers of base/core/time-text.ts accept, and mean their own time zone.
 
 import { systemClock } from '../../../base/platform/clock.ts';
 import { misuse } from '../command.ts';
 import type { Range } from './numbers.ts';
 import { periodOrNothingIn, roundedPeriodWords } from './periods.ts';
+import { isoTimeMs } from '../../../base/core/time-text.ts';
 
 const MONTHS = 'january february march april may june july august september october november december'.split(
   ' ',
@@ -62,7 +63,7 @@ function dateOf(name: string, text: string, fields: Readonly<Record<string, stri
 
 /** Words for a time in a reply of the cluster: `2027-01-31 00:00:00 UTC, in 26 days`. */
 export function timeWords(iso: string): string {
-  const time = new Date(iso);
+  const time = new Date(isoTimeMs(iso));
   const seconds = (time.getTime() - systemClock.nowMs()) / 1_000;
   const distance = roundedPeriodWords(Math.abs(seconds));
   const date = time.toISOString().replace('T', ' ').slice(0, -'.000Z'.length);

@@ -6,6 +6,7 @@
 
 import { instanceOf, PredastoreError, undefinedOn } from '../../../../base/core/errors.ts';
 import { NULL_VERSION } from '../../../../base/core/ids.ts';
+import { httpTimeMs, isoTimeMs } from '../../../../base/core/time-text.ts';
 import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import { parseXml } from '../../../../s3/gateway/xml-parser.ts';
 import type { XmlElement } from '../../../../s3/gateway/xml.ts';
@@ -86,7 +87,7 @@ export class ListedEntries {
   constructor(kind: ListingKind, query: Query, date: string | undefined) {
     this.#kind = kind;
     this.#query = query;
-    this.#askedMs = Date.parse(date ?? '');
+    this.#askedMs = httpTimeMs(date ?? '');
     this.#isEncoded = 'encoding-type' in query ? undefined : false;
   }
 
@@ -158,7 +159,7 @@ export class ListedEntries {
     if (!key) return { key: listed, problem: 'with a key that is empty or not UTF-8' };
     const sizeBytes = isMarker ? 0 : sizeIn(entry);
     if (sizeBytes === undefined) return { key, problem: 'without a valid size' };
-    const timeMs = Date.parse(textIn(entry, 'LastModified'));
+    const timeMs = isoTimeMs(textIn(entry, 'LastModified'));
     if (isVersion && !(timeMs >= 0)) return { key, problem: 'without a valid time' };
     return {
       key,

@@ -5,6 +5,7 @@
 
 import { OBJECT_KEY_BYTES_MAX } from '../../../../base/core/limits.ts';
 import { NULL_VERSION } from '../../../../base/core/ids.ts';
+import { isoTimeMs } from '../../../../base/core/time-text.ts';
 import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import { compareKeys, type ListedEntry } from './listed-entries.ts';
 import type { Target } from './target.ts';
@@ -157,6 +158,6 @@ function localOf({ Key, LastModified, VersionId, IsLatest, ETag, Size }: Listed)
     isMarker: ETag === undefined,
     etag: ETag?.replaceAll('"', '') ?? '',
     sizeBytes: Size ?? 0,
-    timeMs: Date.parse(LastModified),
+    timeMs: isoTimeMs(LastModified),
   };
 }

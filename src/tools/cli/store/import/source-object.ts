@@ -4,6 +4,7 @@ import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { isDeepStrictEqual } from 'node:util';
 import { PredastoreError } from '../../../../base/core/errors.ts';
 import { USER_METADATA_BYTES_MAX } from '../../../../base/core/limits.ts';
+import { httpTimeMs, isoTimeMs } from '../../../../base/core/time-text.ts';
 import { systemClock } from '../../../../base/platform/clock.ts';
 import { STORED_HEADERS } from '../../../../contracts/members.ts';
 import type { MethodInput, MethodOutput } from '../../../../net/client/index.ts';
@@ -134,7 +135,7 @@ interface Lock {
 /** The legal hold, and the retention unless it has ended. Empty if the object is not locked. */
 export function lockOf(headers: IncomingHttpHeaders, nowMs: number): Lock {
   const mode = headerValue(headers, 'x-amz-object-lock-mode');
-  const untilMs = Date.parse(headerValue(headers, 'x-amz-object-lock-retain-until-date') ?? '');
+  const untilMs = isoTimeMs(headerValue(headers, 'x-amz-object-lock-retain-until-date') ?? '');
   const isRetained = (mode === 'GOVERNANCE' || mode === 'COMPLIANCE') && untilMs > nowMs;
   const isHeld = headerValue(headers, 'x-amz-object-lock-legal-hold') === 'ON';
   return {
@@ -148,7 +149,7 @@ export function lockOf(headers: IncomingHttpHeaders, nowMs: number): Lock {
  * the year 0001, which some stores send, as 2001.
  */
 function timeOf(date: string | undefined, listedMs: number): number | undefined {
-  const timeMs = Date.parse(date ?? '');
+  const timeMs = httpTimeMs(date ?? '');
   if (!(timeMs > YEAR_1990_MS) || new Date(timeMs).toUTCString() !== date) return undefined;
   return Math.abs(listedMs - timeMs) < 1000 ? listedMs : timeMs;
 }

@@ -8,6 +8,7 @@ import type { ListedEntry } from './listed-entries.ts';
 import { absentAtSource, type S3Source } from './s3-source.ts';
 import { lockOf } from './source-object.ts';
 import type { Target } from './target.ts';
+import { isoTimeMs } from '../../../../base/core/time-text.ts';
 
 /** The copy in this cluster. */
 interface Copy {
@@ -76,7 +77,7 @@ function retentionOf(
   nowMs: number,
 ): Retention {
   const { ObjectLockMode: Mode, ObjectLockRetainUntilDate: until = '' } = lock;
-  const untilMs = Date.parse(until);
+  const untilMs = isoTimeMs(until);
   return Mode !== undefined && untilMs > nowMs
     ? { Mode, RetainUntilDate: new Date(untilMs).toISOString() }
     : {};

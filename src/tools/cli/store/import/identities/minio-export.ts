@@ -18,13 +18,13 @@ import {
 import { ARCHIVE_BYTES_MAX, ArchiveTooLarge, fileCounter } from './archive-limits.ts';
 import { isPlainName, membersOf, quoted } from './archived-json.ts';
 import { ArchiveProblem, openZip } from './zip-archive.ts';
+import { zonedTimeMs } from '../../../../../base/core/time-text.ts';
 
 /** The first release that exports all that decides the rights of a service account. */
 export const FIRST_COMPLETE_RELEASE = 'RELEASE.2024-09-22T00-33-43Z';
 const FOLDER = 'iam-assets/';
 /** MinIO's own minimum. */
 const SECRET_BYTES_MIN = 8;
-const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d)$/;
 
 type Many<T> = T | readonly T[] | null;
 
@@ -43,7 +43,7 @@ export function allOf<T>(value: Many<T> | undefined): readonly T[] {
 
 const name = that(text, isPlainName);
 const secretKey = that(text, (secret) => Buffer.byteLength(secret) >= SECRET_BYTES_MIN);
-const time = that(text, (value) => TIME.test(value) && !Number.isNaN(Date.parse(value)));
+const time = that(text, (value) => !Number.isNaN(zonedTimeMs(value)));
 const scalar: Check<string | number | boolean> = is((value) => typeof value !== 'object');
 
 const STATEMENT_FIELDS = {

@@ -6,6 +6,7 @@ import { PolicyProblem } from '../../../../../auth/policy/document.ts';
 import { openEnforceable } from '../../../../../auth/policy/enforceable.ts';
 import { refuseDerivedNames } from '../../../../../auth/policy/snapshot-names.ts';
 import { getOrCreate } from '../../../../../base/core/maps.ts';
+import { isoTimeMs } from '../../../../../base/core/time-text.ts';
 import {
   IMPORTED_KEY_ID,
   IMPORTED_SECRET_CHARACTERS_MAX,
@@ -283,8 +284,8 @@ function nameOf({ parent, accessKey }: ServiceAccount): string {
 function expiryOf({ expiration }: ServiceAccount): string | undefined {
   // Before April 2024, it omitted the field even for a key that expires.
   if (expiration === undefined) throw new ArchiveTooOld('expiry');
-  const timeMs = Date.parse(expiration ?? NEVER);
-  return timeMs === 0 || timeMs === Date.parse(NEVER) ? undefined : new Date(timeMs).toISOString();
+  const timeMs = isoTimeMs(expiration ?? NEVER);
+  return timeMs === 0 || timeMs === isoTimeMs(NEVER) ? undefined : new Date(timeMs).toISOString();
 }
 
 /** MinIO's console stores a policy without any field for a service account that has its parent's rights. */
