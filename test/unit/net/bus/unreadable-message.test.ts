@@ -15,7 +15,8 @@ function connectionTo(subjects, ...replies) {
     const reply = subject.includes('STREAM.INFO') ? info : (replies.shift() ?? NOT_FOUND);
     return Promise.resolve({ data: Buffer.from(JSON.stringify(reply)) });
   };
-  return { request, nats: { options: {}, request }, outbox: { turn: () => Promise.resolve() } };
+  const nats = { options: {}, request, features: { get: () => ({ ok: true }) } };
+  return { request, nats, outbox: { turn: () => Promise.resolve() } };
 }
 
 const clientOf = (...answers) => new StreamClient(connectionTo(...answers), 'KV_s3');
