@@ -22,7 +22,7 @@ them all; without it, the key is AWS_ACCESS_KEY_ID with AWS_SECRET_ACCESS_KEY`,
     '--recheck-tags':
       'also check the tags and shards of objects that were copied before; use it in the last run',
     '--accept BUCKET:ITEM...': `do not fail for a difference that an earlier run listed with this flag;
-with --iam: BUCKET:users or KEY:restore`,
+BUCKET/KEY for one object; with --iam: BUCKET:users or KEY:restore`,
     '--skip SETTING...': `neither copy nor list this setting in any bucket, such as policy or object-acl;
 versions are still copied, and an outdated policy or lifecycle rule still fails`,
     '--objects-only': 'copy current objects only, with new times, and no bucket settings',

@@ -3,27 +3,30 @@
 // Each seed draws changes at the source, errors, interruptions, and growth and recoveries of this cluster,
 // between and during the runs. FUZZ_SEED is the first seed, and IMPORT_HISTORIES their number.
 
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
-import { systemClock } from '../../../../src/base/platform/clock.ts';
-import { systemRandom } from '../../../../src/base/platform/random.ts';
-import { operationNames } from '../../../../src/contracts/operations.ts';
+import { beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { S3Error } from '../../../../src/contracts/s3-errors.ts';
-import { connectStore } from '../../../../src/net/client/index.ts';
-import { createBucketStore } from '../../../../src/objects/buckets/stored-buckets.ts';
-import { LossReports } from '../../../../src/objects/maintenance/lost/loss-reports.ts';
-import { CommandError } from '../../../../src/tools/cli/command.ts';
-import { runCommand } from '../../../../src/tools/cli/run-command.ts';
 import { absent } from '../../../../src/tools/cli/store/import/failures.ts';
 import { Journal } from '../../../../src/tools/cli/store/import/journal.ts';
-import { BusFixture, serve } from '../../../support/bus-fixture.ts';
-import { startNats } from '../../../support/nats-server.ts';
-import { ObjectBench } from '../../../support/object-bench.ts';
 import { SeededChance } from '../../../support/seeded-chance.ts';
-import { ServiceBench } from '../../../support/service-bench.ts';
-import { SourceModel, SYSTEM_ACCOUNT } from '../../../support/source-model.ts';
+import { SYSTEM_ACCOUNT } from '../../../support/source-model.ts';
+import {
+  ACCOUNTS,
+  contentsAtSource,
+  contentsHere,
+  damage,
+  folder,
+  metadata,
+  nats,
+  objectStore,
+  run,
+  sessions,
+  source,
+  startSource,
+  storeOf,
+  useImportBench,
+} from '../../../support/import-bench.ts';
 
 const FIRST_SEED = Number(process.env['FUZZ_SEED'] || 1);
 const SEEDS = Array.from(
@@ -31,63 +34,12 @@ const SEEDS = Array.from(
   (_, at) => FIRST_SEED + at,
 );
 const ROUNDS = 8;
-/** The configuration of the Go version has keys for the first two. */
-const ACCOUNTS = [SYSTEM_ACCOUNT, '111111111111', '222222222222'];
 const KEYS = ['map', 'vol/config', 'vol/marker'];
-const CONFIG = `version = 1\nregion = "us-east-1"\n[rs]\ndata = 1\nparity = 0\n[[host]]\nid = 1\naddr = "127.0.0.1"
-[[host.node]]\nid = 1\nrole = "meta"\nport = 7660\n[[host.node]]\nid = 2\nrole = "blob"\nport = 6660
-${ACCOUNTS.slice(0, 2)
-  .map(
-    (id) => `[[auth]]\naccess_key_id = "AKIA${id}"\nsecret_access_key = "secret-${id}"\naccount_id = "${id}"`,
-  )
-  .join('\n')}`;
 const SETTINGS = { policy: 'Policy', lifecycle: 'Lifecycle' };
 const RULES = `<LifecycleConfiguration><Rule><ID>r</ID><Status>Enabled</Status><Filter><Prefix>tmp/</Prefix></Filter>
 <Expiration><Days>30</Days></Expiration></Rule></LifecycleConfiguration>`;
 
-let nats;
-let fixture;
-let folder;
-let stores;
-let source;
-let metadata;
-let objectStore;
-let sessions;
-/** What the nodes find: the fault of each unreadable write, and whether they have counted those. */
-let damage;
-
-beforeAll(async () => {
-  nats = await startNats();
-});
-afterAll(() => nats.stop());
-beforeEach(async () => {
-  fixture = new BusFixture(nats.urls);
-  const stored = new ObjectBench();
-  const { objects, multipart } = stored;
-  [metadata, objectStore, sessions] = [stored.metadata, objects, { metadataEpoch: '' }];
-  const buckets = createBucketStore({ metadata, clock: systemClock, random: systemRandom });
-  damage = { faults: new Map(), isCounted: true, reports: undefined };
-  stored.context.recordProbe = { faultOf: async ({ blobs }) => damage.faults.get(blobs[0].write) };
-  const counts = async () => [{ isComplete: damage.faults.size === 0 || !damage.isCounted, buckets: {} }];
-  const records = () => ({ get: () => undefined });
-  damage.reports = new LossReports({ objects: stored.context, metadata: { records }, counts });
-  const bench = new ServiceBench({ objects, multipart, buckets, sessions, losses: damage.reports });
-  await fixture.node(1, { operations: operationNames.map((name) => serve(name, bench.table[name])) });
-  folder = await mkdtemp(join(tmpdir(), 'import-'));
-  await writeFile(join(folder, 'go.toml'), CONFIG, { mode: 0o600 });
-  stores = new Map();
-  for (const accountId of ACCOUNTS)
-    stores.set(accountId, await connectStore({ servers: nats.urls, accountId }));
-});
-afterEach(async () => {
-  jest.restoreAllMocks();
-  source.stop();
-  for (const store of stores.values()) await store.close();
-  await fixture.close();
-  await rm(folder, { recursive: true });
-});
-
-const storeOf = (name) => stores.get(source.buckets.get(name).account);
+useImportBench();
 
 /** Returns a function that takes this cluster back to the present. The bench never deletes shards. */
 function backUp() {
@@ -154,70 +106,6 @@ function disturb(chance) {
   return kind !== 'writes' && kind !== 'kill';
 }
 
-async function run(servers, flags) {
-  let [out, directory] = ['', ''];
-  const output = () => ({
-    json: true,
-    isTerminal: false,
-    write: async (text) => void (out += text),
-    log: (line) => (directory = /noted in (.*)/.exec(line)?.[1] ?? directory),
-    draw: () => undefined,
-  });
-  const environment = {
-    NATS_URL: servers.join(),
-    PREDASTORE_ACCOUNT: SYSTEM_ACCOUNT,
-    AWS_ACCESS_KEY_ID: 'AKIASOURCE',
-    AWS_SECRET_ACCESS_KEY: 'secret',
-    XDG_STATE_HOME: folder,
-  };
-  const config = source.isMinio ? [] : ['--config', join(folder, 'go.toml')];
-  // Shortens the pauses between attempts.
-  jest.spyOn(systemRandom, 'fraction').mockReturnValue(0);
-  try {
-    const code = await runCommand(['import', '--from', source.url, ...config, ...flags], {
-      environment,
-      output,
-    });
-    if (flags.includes('--dry-run'))
-      return { code, planned: (out.match(/.+/g) ?? []).map((line) => JSON.parse(line)) };
-    const lines = (await readFile(join(directory, 'not-copied.jsonl'), 'utf8')).split('\n').filter(Boolean);
-    return { code, ...JSON.parse(out), left: lines.map((line) => JSON.parse(line)) };
-  } catch (error) {
-    if (!(error instanceof CommandError) || !error.message.includes('ExpiredToken')) throw error;
-    return { code: error.exitCode };
-  } finally {
-    jest.restoreAllMocks();
-    source.onRequest = () => undefined;
-  }
-}
-
-const lineOf = (key, body, type) => [key, body ?? 'marker', source.isMinio ? type : ''].join(' ');
-
-/** A line for each version and delete marker, and one more for each current object. */
-async function contentsHere(Bucket) {
-  const store = storeOf(Bucket);
-  const { Versions = [], DeleteMarkers = [] } =
-    (await store.listObjectVersions({ Bucket }).catch(absent)) ?? {};
-  const lines = DeleteMarkers.map(({ Key }) => lineOf(Key));
-  for (const { Key, VersionId, IsLatest } of Versions) {
-    const { Body, ContentType } = await store.getObject({ Bucket, Key, VersionId });
-    let body = '';
-    for await (const piece of Body) body += Buffer.from(piece).toString();
-    const line = lineOf(Key, body, ContentType);
-    lines.push(line, ...(IsLatest ? [`current ${line}`] : []));
-  }
-  return lines.sort();
-}
-
-function contentsAtSource(name) {
-  const linesOf = ([key, versions]) =>
-    versions.flatMap(({ body, type }, at) => {
-      const line = lineOf(key, body, type);
-      return at === 0 && body !== undefined ? [line, `current ${line}`] : line;
-    });
-  return [...source.buckets.get(name).objects].flatMap(linesOf).sort();
-}
-
 function settingHere(Bucket, name) {
   const method = name === 'policy' ? 'getBucketPolicy' : 'getBucketLifecycleConfiguration';
   return storeOf(Bucket)[method]({ Bucket }).catch(absent);
@@ -274,7 +162,7 @@ async function expectCompletion(servers) {
 
 test.each(SEEDS)('the history of seed %i', async (seed) => {
   const chance = new SeededChance(seed);
-  source = await new SourceModel(seed % 2 === 0, chance.pick([5000, 3_600_000])).start();
+  await startSource(seed % 2 === 0, chance.pick([5000, 3_600_000]));
   addBucket(chance);
   // A cluster that grows has more addresses, and may lose its first one.
   const spellings = [nats.urls[0], nats.urls[0].replace('nats://', ''), `${nats.urls[0]}/`];
@@ -314,7 +202,7 @@ async function versionsHere() {
 
 test.each(SEEDS)('--dry-run changes nothing, and lists what the run does, with seed %i', async (seed) => {
   const chance = new SeededChance(seed);
-  source = await new SourceModel(seed % 2 === 0, 5000).start();
+  await startSource(seed % 2 === 0, 5000);
   addBucket({ chance: () => seed % 4 === 0 });
   for (let round = 0; round < 5; round += 1) {
     for (let count = 0; count < 4; count += 1) changeSource(chance);
@@ -356,7 +244,7 @@ describe.each([
   let count;
 
   beforeEach(async () => {
-    source = await new SourceModel(true, 5000).start();
+    await startSource(true, 5000);
     addBucket({ chance: () => versioning === true });
     source.write('bucket-0', 'map', 'bbbb', 'text/x-a');
     await again();
@@ -409,7 +297,7 @@ describe.each([
 });
 
 test('a discard does not count as a recovery', async () => {
-  source = await new SourceModel(true, 5000).start();
+  await startSource(true, 5000);
   addBucket({ chance: () => false });
   await run(nats.urls, []);
   await storeOf('bucket-0').deleteBucketPolicy({ Bucket: 'bucket-0' });
@@ -425,7 +313,7 @@ describe('after a recovery of this cluster', () => {
   let atSource;
 
   beforeEach(async () => {
-    source = await new SourceModel(true, 5000).start();
+    await startSource(true, 5000);
     addBucket({ chance: () => false });
     atSource = source.buckets.get(Bucket);
     expect(await again()).toMatchObject({ code: 0 });

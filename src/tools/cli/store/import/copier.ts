@@ -84,8 +84,8 @@ export async function objectDifference(
   return here.sizeBytes === entry.sizeBytes && etag === entry.etag ? losses.problemOf(here) : DIFFERS;
 }
 
-export const MISSING = 'it is missing here, probably written during the import; run the import again';
-export const DIFFERS = 'it differs here, probably changed during the import; run the import again';
+export const MISSING = 'it is missing here';
+export const DIFFERS = 'it differs here';
 
 /** The journal entry applies only if the local object has not been replaced or deleted since. */
 export function knownCopy(

@@ -15,7 +15,9 @@ import {
   type Plan,
   type PlanParts,
 } from './copier.ts';
+import { SourceError } from './failures.ts';
 import type { CopiedVersion, Journal } from './journal.ts';
+import type { ListedEntry } from './listed-entries.ts';
 import type { Local, LocalKey } from './local-listing.ts';
 import { sendObject } from './send-object.ts';
 import { openObject } from './source-object.ts';
@@ -112,6 +114,19 @@ export async function versionDifference(
   return isImported(journal, target, current)
     ? 'a version that the source has deleted is current here; --delete removes it'
     : 'a version that was written here is current; --overwrite makes that of the source current';
+}
+
+/** Whether the current version here is a copy of what the source serves, or like that is no object. */
+export function servesAlike(
+  journal: Journal,
+  { bucket }: Target,
+  served: ListedEntry | undefined,
+  { current }: LocalKey,
+): boolean {
+  if (current === undefined || current.isMarker) return served === undefined;
+  const known = journal.version(bucket, current.key, current.versionId);
+  const etag = known?.localEtag === current.etag ? known.etag : current.etag;
+  return served?.etag === etag && served.sizeBytes === current.sizeBytes;
 }
 
 export async function hasCopy(
@@ -224,6 +239,8 @@ async function write(
   // Opened first, so that nothing is deleted for a version that cannot be read.
   const found = entry.isMarker ? undefined : await openObject(parts.source, target, entry);
   try {
+    if (entry.versionId === undefined && found !== undefined && found.etag !== entry.etag)
+      throw new SourceError(404, 'NoSuchVersion', 'the source serves another version by now');
     if (replacesNull) await store.deleteObject({ ...object, VersionId: NULL_VERSION });
   } catch (error) {
     found?.answer.destroy();

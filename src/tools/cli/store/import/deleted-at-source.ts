@@ -56,7 +56,7 @@ export async function handleVanishedCopies(target: Target, parts: DeletionParts)
 async function handleCopy(
   target: Target,
   vanished: Vanished,
-  { journal, report, deletes }: DeletionParts,
+  { journal, report, items, deletes }: DeletionParts,
   isHidden: (key: string) => Promise<boolean>,
 ): Promise<boolean> {
   const { key, versionId, localEtag } = vanished;
@@ -72,7 +72,8 @@ async function handleCopy(
     await journal.forget(vanished);
   } catch (error) {
     stopIfFatal(error);
-    await report.fail(object, `it is gone at the source, but cannot be deleted here: ${messageOf(error)}`);
+    const reason = `it is gone at the source, but cannot be deleted here: ${messageOf(error)}`;
+    await items.list({ subject: object, state: localEtag }, reason);
   }
   return false;
 }
@@ -92,8 +93,10 @@ async function listIfHidden(target: Target, key: string, parts: DeletionParts): 
   const current = await hiddenAtSource(target, key, parts);
   if (current === undefined) return false;
   const reason = current.isMarker ? `${HIDDEN}. Its current version there is a delete marker` : HIDDEN;
+  // Journals have the ETag of this item with its quotes.
+  const state = current.etag && `"${current.etag}"`;
   await parts.items.list(
-    { subject: { Bucket: target.bucket, Key: key }, item: ITEM.hiddenKey, state: current.etag },
+    { subject: { Bucket: target.bucket, Key: key }, item: ITEM.hiddenKey, state },
     reason,
   );
   return true;

@@ -12,8 +12,8 @@ import { given } from '../../../../s3/gateway/header-text.ts';
 import { AdaptiveLimit } from '../../../../base/platform/adaptive-limit.ts';
 import { BucketLosses, type LossParts } from './bucket-losses.ts';
 import { BucketSettings, type ObjectsHere, type SettingsParts } from './bucket-settings.ts';
-import { copyObject, knownCopy, objectDifference, type CopierParts } from './copier.ts';
-import { copyVersion, hasCopy, versionDifference } from './copy-version.ts';
+import { copyObject, DIFFERS, knownCopy, MISSING, objectDifference, type CopierParts } from './copier.ts';
+import { copyVersion, hasCopy, servesAlike, versionDifference } from './copy-version.ts';
 import { handleVanishedCopies, reportUnknownObjects, type DeletionParts } from './deleted-at-source.ts';
 import {
   absent,
@@ -30,6 +30,7 @@ import { ITEM } from './listed-items.ts';
 import { addTo, LocalListing, noTotals, type LocalKey } from './local-listing.ts';
 import { ObjectAcls } from './object-acls.ts';
 import { abortUpload } from './send-object.ts';
+import { servedVersions, type ListingProblems, type Unsettled } from './served-versions.ts';
 import { targetOf, type Target } from './target.ts';
 import { maySetTimes } from './time-permission.ts';
 import { updateLock, updateTags } from './update-attributes.ts';
@@ -37,7 +38,8 @@ import { withIds, type SourceVersion } from './version-ids.ts';
 
 const SMALL_BYTES_MAX = 64 * 1024;
 const ACCESS_CHECK_INTERVAL_MS = 1000;
-const LISTED_BUT_GONE = 'the source lists it, but answers that it does not exist; run the import again';
+const LISTED_BUT_GONE = 'the source lists it, but answers that it does not exist';
+const SERVES_OTHER = 'the source serves something else under this key than this cluster does';
 const OBJECTS_ONLY =
   'old versions, times and settings are NOT copied, as with --objects-only, because this key may not set the ' +
   'time of an object. To copy them, import into an empty bucket with a key from `predastore key add --replication`.';
@@ -132,9 +134,9 @@ async function importObjects(
   const { journal, report, atOnce } = parts;
   const failedBefore = report.failedObjects;
   for (const upload of journal.uploads(target.bucket)) await abortUpload(journal, target, upload);
-  const pairs = pairsOf(target, parts, new LocalListing(target), (entry) =>
-    failUnreadable(target, entry, parts),
-  );
+  const pairs = pairsOf(target, parts, new LocalListing(target), {
+    onUnreadable: (entry) => failUnreadable(target, entry, parts),
+  });
   const acls = lists(parts, ITEM.objectAcl) ? new ObjectAcls(parts, target.bucket) : undefined;
   const losses = await BucketLosses.open(parts.lossParts, target, parts.rechecksTags);
   const entryParts = { ...parts, losses };
@@ -166,11 +168,11 @@ async function* pairsOf(
   { bucket, copiesVersions }: Target,
   { source }: ImportParts,
   here: LocalListing,
-  onUnreadable: (entry: UnreadableEntry) => Promise<void>,
+  problems: ListingProblems,
 ): AsyncGenerator<Pair> {
   const entries = copiesVersions
-    ? withIds(source.versions(bucket, onUnreadable))
-    : source.objects(bucket, onUnreadable);
+    ? withIds(servedVersions(source, bucket, problems))
+    : source.objects(bucket, problems.onUnreadable);
   for await (const entry of entries) yield { entry, local: await here.at(entry.key) };
 }
 
@@ -178,10 +180,14 @@ async function* pairsOf(
 async function failUnreadable(
   { bucket }: Target,
   { key, problem }: UnreadableEntry,
-  { journal, report }: ImportParts,
+  { journal, items }: ImportParts,
 ): Promise<void> {
+  if (journal.failureOf(bucket, key, undefined) === 'reported') return;
   await journal.noteFailed(bucket, key, undefined, 'reported');
-  await report.fail({ Bucket: bucket, Key: key }, `the source lists it ${problem}`);
+  await items.list(
+    { subject: { Bucket: bucket, Key: key }, state: problem },
+    `the source lists it ${problem}`,
+  );
 }
 
 async function* withLocksChecked(
@@ -229,7 +235,7 @@ async function importEntry(target: Target, pair: Pair, parts: EntryParts): Promi
     if (isGone) report.count('gone');
     else if (needsCustomerKey(error))
       await items.list({ subject, item: ITEM.customerKey, state: entry.etag }, error);
-    else await report.fail(subject, error);
+    else await items.list({ subject, state: stateOf(entry) }, error);
   }
 }
 
@@ -269,19 +275,26 @@ interface Comparison extends Pick<ObjectsHere, 'outdated'> {
 
 /** Lists both sides again. An entry whose copy failed in this run was reported already. */
 async function compare(target: Target, parts: ImportParts): Promise<Comparison> {
-  const { journal, report } = parts;
+  const { journal, report, items } = parts;
   const { bucket } = target;
   report.begin(bucket, 'comparing');
   // A disk may have been lost during the run.
   const losses = await BucketLosses.open(parts.lossParts, target, false);
   const [here, Source] = [new LocalListing(target), noTotals()];
   let [Differences, copies, outdated] = [0, 0, 0];
-  const countUnreadable = async (entry: UnreadableEntry): Promise<void> => {
+  const onUnreadable = (entry: UnreadableEntry): Promise<void> => {
     Differences += 1;
-    if (journal.failureOf(bucket, entry.key, undefined) !== 'reported')
-      await failUnreadable(target, entry, parts);
+    return failUnreadable(target, entry, parts);
   };
-  for await (const { entry, local } of pairsOf(target, parts, here, countUnreadable)) {
+  const onUnsettled = async ({ key, served }: Unsettled): Promise<void> => {
+    const local = await here.at(key);
+    if (servesAlike(journal, target, served, local)) return;
+    Differences += 1;
+    outdated += Number(local.current !== undefined);
+    const subject = { Bucket: bucket, Key: key };
+    await items.list({ subject, state: served ? stateOf(served) : '', mayBeRace: true }, SERVES_OTHER);
+  };
+  for await (const { entry, local } of pairsOf(target, parts, here, { onUnreadable, onUnsettled })) {
     addTo(Source, entry);
     report.count('compared');
     const difference =
@@ -296,7 +309,7 @@ async function compare(target: Target, parts: ImportParts): Promise<Comparison> 
     if ((failure ?? problem) === undefined) continue;
     Differences += 1;
     outdated += Number(local.current !== undefined);
-    if (failure !== 'reported' && problem !== undefined) await report.fail(subjectOf(target, entry), problem);
+    if (failure !== 'reported' && problem !== undefined) await listDifference(target, entry, problem, parts);
   }
   const Here = await here.totals();
   report.addComparison({ Bucket: bucket, Source, Here, Differences });
@@ -306,10 +319,27 @@ async function compare(target: Target, parts: ImportParts): Promise<Comparison> 
   return { surplus: all.Versions - copies, outdated };
 }
 
+async function listDifference(
+  target: Target,
+  entry: ListedEntry,
+  problem: string,
+  { report, items }: ImportParts,
+): Promise<void> {
+  // The failed read was counted as a deletion at the source.
+  if (problem === LISTED_BUT_GONE) report.count('gone', -1);
+  const mayBeRace = [MISSING, DIFFERS, LISTED_BUT_GONE].includes(problem);
+  await items.list({ subject: subjectOf(target, entry), state: stateOf(entry), mayBeRace }, problem);
+}
+
 /** Whether this cluster has a copy of an entry, even if that is outdated or not current. */
 async function isCopied(journal: Journal, target: Target, { entry, local }: Pair): Promise<boolean> {
   if ('id' in entry) return hasCopy(journal, target, entry, local);
   return knownCopy(journal, target, local.current) !== undefined;
+}
+
+/** The time is left out, because some stores list that of the request. */
+function stateOf({ etag, sizeBytes }: ListedEntry): string {
+  return `${etag} ${sizeBytes}`;
 }
 
 function nameHereOf(entry: Pair['entry']): string | undefined {

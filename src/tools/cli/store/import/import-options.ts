@@ -1,6 +1,7 @@
 // Parses the options of `predastore import`: the source endpoint, its credentials, and what to copy.
 
 import { readFile } from 'node:fs/promises';
+import { instanceOf, undefinedOn } from '../../../../base/core/errors.ts';
 import { matchesUnits, patternUnits } from '../../../../base/core/wildcard.ts';
 import type { Config } from '../../../../contracts/config/config.ts';
 import { loadConfig } from '../../../../contracts/config/load-config.ts';
@@ -13,7 +14,7 @@ import type { Environment } from '../../../../net/client/environment.ts';
 import type { IMPORT } from '../../declarations/import.ts';
 import type { Input } from '../../input.ts';
 import { misuse } from '../../command.ts';
-import { ITEM } from './listed-items.ts';
+import { ITEM, objectFlag } from './listed-items.ts';
 import { S3Source } from './s3-source.ts';
 import { SETTINGS } from './setting-table.ts';
 import type { Credentials } from '../../../../net/client/request-signer.ts';
@@ -36,9 +37,9 @@ export function parseImport(options: Options): ImportOptions {
   const names = [...Object.keys(SETTINGS), ITEM.objectAcl, ITEM.checksum];
   const unknown = options.skip?.find((name) => !names.includes(name));
   if (unknown !== undefined) throw misuse(`--skip ${unknown}: the settings are ${names.join(', ')}`);
-  for (const text of options.accept ?? []) requireAcceptable(text);
   return {
     ...options,
+    accept: (options.accept ?? []).map(acceptedBy),
     endpoint: endpointOf(options.from),
     atOnce: atOnceOf(options.parallel),
     source: options.config === undefined ? undefined : loadConfig(options.config),
@@ -46,13 +47,17 @@ export function parseImport(options: Options): ImportOptions {
   };
 }
 
-function requireAcceptable(text: string): void {
+/** Returns the value as the import prints it. */
+function acceptedBy(text: string): string {
+  const [, bucket, encoded = ''] = /^([^:/*\s]+)\/(.+)$/s.exec(text) ?? [];
+  const key = undefinedOn(instanceOf(URIError), () => decodeURIComponent(encoded));
+  if (bucket !== undefined && key !== undefined) return objectFlag(bucket, key);
   const items = [...Object.keys(SETTINGS), ...Object.values(ITEM)];
   const [, item = ''] = /^[^:/*\s]+:(.*)$/.exec(text) ?? [];
-  if (!items.includes(item))
-    throw misuse(
-      `--accept ${text}: write BUCKET:ITEM as the import prints it; the items are ${items.join(', ')}`,
-    );
+  if (items.includes(item)) return text;
+  throw misuse(
+    `--accept ${text}: write BUCKET:ITEM or BUCKET/KEY as the import prints it; the items are ${items.join(', ')}`,
+  );
 }
 
 function endpointOf(from: string | undefined): URL {

@@ -12,7 +12,7 @@ import { defaultsLines, type SourceDefaults } from './source-defaults.ts';
 /** On a terminal the line is redrawn. Otherwise a line is printed periodically. */
 const DRAWN_EVERY_MS = 200;
 const LOGGED_EVERY_MS = 10_000;
-/** Further failures of objects appear only in the file. */
+/** Further failures of objects, and the flags with their keys, appear only in the file. */
 const SHOWN_FAILURES_MAX = 20;
 const LOCKS_DROPPED =
   'are locked at the source but NOT here: to keep locks, import into a bucket that has Object Lock';
@@ -100,8 +100,8 @@ export class ImportReport {
     this.#counts.compared = 0;
   }
 
-  count(what: Counted): void {
-    this.#counts[what] += 1;
+  count(what: Counted, change = 1): void {
+    this.#counts[what] += change;
     this.#show();
   }
 
@@ -183,14 +183,14 @@ export class ImportReport {
 
   /** `cause` is an error or a text. `Accept` is the value of --accept that would cover the failure. */
   async fail(subject: Subject, cause: unknown, Accept?: string): Promise<void> {
-    if (Accept !== undefined) this.#acceptable.add(Accept);
     const failed = this.#failed;
     failed.all += 1;
     if (subject.Setting !== undefined) failed.settings += 1;
     const Reason = messageOf(cause);
     if (subject.Key !== undefined) failed.withKey += 1;
-    if (subject.Key === undefined || failed.withKey <= SHOWN_FAILURES_MAX)
-      this.note(`not copied: ${subjectText(subject)}: ${Reason}`);
+    const isShown = subject.Key === undefined || failed.withKey <= SHOWN_FAILURES_MAX;
+    if (isShown) this.note(`not copied: ${subjectText(subject)}: ${Reason}`);
+    if (Accept !== undefined && (isShown || !Accept.includes('/'))) this.#acceptable.add(Accept);
     await this.#failures.write(`${JSON.stringify({ ...subject, Reason, Accept })}\n`);
   }
 

@@ -1,4 +1,5 @@
-// Reports the differences that an operator may accept with `--accept BUCKET:ITEM`, and applies that flag.
+// Reports the differences that an operator may accept with `--accept BUCKET:ITEM` or `--accept BUCKET/KEY`,
+// and applies that flag.
 //
 // Invariants:
 //   1. The flag changes only the report and the exit code, never what is read or written.
@@ -6,6 +7,7 @@
 //      the flag records nothing, so repeating a command never accepts a new difference.
 
 import { messageOf } from '../../../../base/core/errors.ts';
+import { pathOf } from '../../../../s3/remote-store-client.ts';
 import type { ImportReport, Subject } from './import-report.ts';
 import type { Journal } from './journal.ts';
 
@@ -22,9 +24,20 @@ export const ITEM = {
 
 interface Difference {
   readonly subject: Subject;
-  readonly item: string;
+  /** Absent for a failure of an object, which only the flag with its key covers. */
+  readonly item?: string;
   /** Changes when the setting or the object changes at the source. */
   readonly state: string;
+  /** A write at the source during the run would explain it, unless an earlier run has listed it too. */
+  readonly mayBeRace?: boolean;
+}
+
+const RUN_AGAIN = 'it was probably changed during the import, so run the import again';
+const LISTED_BEFORE = 'an earlier run has listed it too';
+
+/** The value of --accept for an object. Its key is encoded as in a URL, so that any key can be typed. */
+export function objectFlag(bucket: string, key: string): string {
+  return pathOf({ bucket, key }).slice(1);
 }
 
 export class ListedItems {
@@ -47,14 +60,19 @@ export class ListedItems {
   }
 
   /** `cause` is an error or a text. */
-  async list({ subject, item, state }: Difference, cause: unknown): Promise<void> {
-    const flag = `${subject.Bucket}:${item}`;
-    const name = JSON.stringify([flag, subject.Key, subject.VersionId]);
+  async list({ subject, item, state, mayBeRace }: Difference, cause: unknown): Promise<void> {
+    const { Bucket, Key, VersionId } = subject;
+    const ofObject = objectFlag(Bucket, Key ?? '');
+    const offered = item === undefined ? ofObject : `${Bucket}:${item}`;
+    const name = JSON.stringify([offered, Key, VersionId]);
     const wasListed = this.#journal.listedState(name) === state;
-    this.#unused.delete(flag);
-    if (!this.#accepted.has(flag)) {
+    const flags = [offered, ofObject].filter((one) => this.#accepted.has(one));
+    for (const one of flags) this.#unused.delete(one);
+    const [flag] = flags;
+    if (flag === undefined) {
       if (!wasListed) await this.#journal.noteListed(name, state);
-      await this.#report.fail(subject, cause, flag);
+      const advice = mayBeRace === true ? `; ${wasListed ? LISTED_BEFORE : RUN_AGAIN}` : '';
+      await this.#report.fail(subject, `${messageOf(cause)}${advice}`, offered);
     } else if (wasListed) this.#report.countAccepted(flag);
     else {
       const remedy = `This is new or has changed, so --accept ${flag} does not cover it: run once without that flag`;

@@ -24,6 +24,7 @@ import type { UnreadableEntry } from './listed-entries.ts';
 import { LocalListing, localVersion, type LocalKey } from './local-listing.ts';
 import type { PlannedBucket } from './plan-buckets.ts';
 import type { S3Source } from './s3-source.ts';
+import { servedVersions } from './served-versions.ts';
 import { SETTINGS } from './setting-table.ts';
 import type { Target } from './target.ts';
 import { maySetTimes } from './time-permission.ts';
@@ -115,11 +116,11 @@ async function* copiesOf(
     overwrites: options.overwrite === true,
   };
   const onUnreadable = ({ key, problem }: UnreadableEntry): Promise<void> => {
-    output.log(`${onOneLine(`${bucket}/${key}`)} cannot be copied: the source lists it ${problem}`);
+    output.log(`${onOneLine(`${bucket}/${key}`)} would fail: the source lists it ${problem}`);
     return journal.noteFailed(bucket, key, undefined, 'reported');
   };
   if (copiesVersions) {
-    for await (const version of withIds(source.versions(bucket, onUnreadable))) {
+    for await (const version of withIds(servedVersions(source, bucket, { onUnreadable }))) {
       const Action = await planVersion(parts, place, version, await here.at(version.key));
       if (Action !== undefined)
         yield { Action, Key: version.key, ...given({ VersionId: version.versionId }) };

@@ -7,6 +7,7 @@ import { Agent as HttpAgent, type IncomingHttpHeaders, type IncomingMessage } fr
 import { Agent } from 'node:https';
 import type { SigningIdentity } from '../../../../auth/signer.ts';
 import { PredastoreError } from '../../../../base/core/errors.ts';
+import { given, headerValue } from '../../../../s3/gateway/header-text.ts';
 import { parseXml } from '../../../../s3/gateway/xml-parser.ts';
 import type { XmlElement } from '../../../../s3/gateway/xml.ts';
 import { readText, sendHttp, unreachable } from '../../../../net/outbound/http.ts';
@@ -44,7 +45,8 @@ const MINIO_OWNER = '<ID>02d6176db174dc93cb1b899f7c6078f08654445fe8cf1b6ce98d885
 const FIRST_ENTRY_CHARS = 16 * 1024;
 const PREFLIGHT_TIMEOUT_MS = 30_000;
 
-type OnUnreadable = (entry: UnreadableEntry) => Promise<void>;
+export type OnUnreadable = (entry: UnreadableEntry) => Promise<void>;
+export type Current = Pick<ListedEntry, 'isMarker' | 'etag' | 'versionId'>;
 type ReadRequest = Omit<S3Request, 'method'>;
 type Version = Pick<ListedEntry, 'key' | 'versionId'>;
 
@@ -139,8 +141,9 @@ export class S3Source {
   }
 
   /** Yields all versions and delete markers by key, the newest first. */
-  async *versions(bucket: string, onUnreadable: OnUnreadable): AsyncGenerator<ListedEntry> {
-    for await (const entries of this.#list(bucket, VERSION_LISTING))
+  async *versions(bucket: string, onUnreadable: OnUnreadable, prefix?: string): AsyncGenerator<ListedEntry> {
+    const query = { ...VERSION_LISTING.query, ...given({ prefix }) };
+    for await (const entries of this.#list(bucket, { ...VERSION_LISTING, query }))
       yield* interleaved(await readable(entries, onUnreadable));
   }
 
@@ -156,14 +159,16 @@ export class S3Source {
   }
 
   /** The current version of a key, whether or not a listing shows it. A delete marker has no ETag. */
-  current(bucket: string, key: string): Promise<Pick<ListedEntry, 'isMarker' | 'etag'> | undefined> {
+  current(bucket: string, key: string): Promise<Current | undefined> {
     return retrying(async () => {
       const answer = await this.#request('HEAD', { bucket, key });
       const { statusCode, headers } = answer;
       const isMarker = headers['x-amz-delete-marker'] === 'true';
       if (statusCode !== 200 && statusCode !== 404) throw await this.#refusalIn(answer, { bucket, key });
       answer.resume();
-      return statusCode === 200 || isMarker ? { isMarker, etag: headers.etag ?? '' } : undefined;
+      if (statusCode === 404 && !isMarker) return undefined;
+      const etag = (headers.etag ?? '').replaceAll('"', '');
+      return { isMarker, etag, versionId: headerValue(headers, 'x-amz-version-id') };
     });
   }
 

@@ -1,7 +1,7 @@
 // Writes one object of the source into this cluster, in one piece or with the parts that it has there.
 //
 // Invariants:
-//   1. The node verifies a CRC32C of every body. It also verifies the source's MD5 ETag and checksum before
+//   1. The node verifies a CRC32C of every body. It also verifies the source's ETag and checksum before
 //      the commit. If they do not match, the object is read again, because some ETags are no digests.
 //   2. Each object in flight uses at most WHOLE_BYTES_MAX of memory.
 //   3. A multipart upload is in the journal while it is open, so that the next import can abort it.
@@ -71,7 +71,7 @@ export function sendObject(parts: SenderParts, sending: Sending): Promise<Sent> 
 /** After a mismatch, it reads the object again and sends it without the first of the digests. */
 async function sendVerified(parts: SenderParts, sending: Sending, digests: Digests): Promise<Sent> {
   try {
-    return await send(parts, sending, Object.fromEntries(digests));
+    return await send(parts, sending, Object.fromEntries(digests.flatMap((one) => Object.entries(one))));
   } catch (error) {
     if (!isS3Error(error) || error.code !== 'BadDigest' || digests.length === 0) throw error;
   }
@@ -204,8 +204,8 @@ async function partSizesOf(
 }
 
 /**
- * The source's ETag, unless readers would take it for the MD5 of the body. In that case the node computes it,
- * so that it is true.
+ * The source's ETag, unless readers would take it for a digest of the body. In that case the node computes
+ * it, so that it is true.
  */
 function keptEtagOf({ target, found: { etag, answer } }: Sending): { readonly ReplicaETag?: string } {
   const isKept = MULTIPART_ETAG.test(etag) || (PLAIN_ETAG.test(etag) && usesKms(answer.headers));
@@ -234,17 +234,19 @@ function uploadChecksumOf({
     : {};
 }
 
-type Digests = readonly (readonly [member: string, base64: string])[];
+/** The members of a write that make the node verify each digest. */
+type Digests = readonly Readonly<Record<string, string | boolean>>[];
 
 /** The digests of the whole body according to the source. A store without times has no real ETags either. */
 function digestsOf({ answer: { headers }, etag, sizeBytes, timeMs, checksum }: SourceObject): Digests {
   const claim = timeMs === undefined || usesKms(headers) ? undefined : digestInEtag(etag, sizeBytes);
-  return [
-    ...(claim?.algorithm === 'md5'
-      ? [['ContentMD5', Buffer.from(claim.digest).toString('base64')] as const]
-      : []),
-    ...(checksum?.type === 'FULL_OBJECT' ? [[checksum.member, checksum.digest] as const] : []),
-  ];
+  const stated = checksum?.type === 'FULL_OBJECT' ? [{ [checksum.member]: checksum.digest }] : [];
+  if (claim === undefined) return stated;
+  const digest = Buffer.from(claim.digest).toString('base64');
+  if (claim.algorithm === 'md5') return [{ ContentMD5: digest }, ...stated];
+  // The node makes the ETag of a Viperblock chunk again from its CRC. A write has only one checksum.
+  const hasOtherChecksum = checksum !== undefined && checksum.algorithm !== 'CRC64NVME';
+  return hasOtherChecksum ? stated : [{ ChecksumCRC64NVME: digest, SkipMD5: true }];
 }
 
 /** Hands out one body in consecutive slices, and computes its MD5. */

@@ -15,7 +15,6 @@ import {
 import type { ListedEntry } from './listed-entries.ts';
 
 export interface SourceVersion extends ListedEntry {
-  readonly versionId: string;
   /** The id here. Clients do not see that of a `null` version. */
   readonly id: string;
 }
@@ -58,11 +57,12 @@ async function* byKeyAndTime(entries: AsyncIterable<ListedEntry>): AsyncGenerato
 function numberedFromOldest(tied: readonly ListedEntry[]): readonly SourceVersion[] {
   const versions: SourceVersion[] = [];
   for (const entry of [...tied].reverse()) {
-    const { versionId = '', timeMs } = entry;
+    // An entry without an id stands for what the source serves (served-versions.ts).
+    const { timeMs, etag, versionId = `served ${timeMs} ${etag}` } = entry;
     const isOwn = isVersionId(versionId) && Math.abs(versionIdTimeMs(versionId) - timeMs) < OWN_ID_SLACK_MS;
     const unique = createHash('sha256').update(versionId).digest();
     const id = isOwn ? versionId : composeVersionId(timeMs, unique, versions.at(-1)?.id);
-    versions.push({ ...entry, versionId, id });
+    versions.push({ ...entry, id });
   }
   return versions.reverse();
 }
