@@ -1,7 +1,6 @@
 // Converts the encoding of HTTP header values. Node exposes header bytes as latin1, and S3 uses UTF-8.
 
 import type { IncomingHttpHeaders } from 'node:http';
-import { LRUCache } from 'lru-cache';
 import { bytesOfText, textOfBytes } from '../../base/core/text.ts';
 import { isoTimeMs } from '../../base/core/time-text.ts';
 
@@ -31,19 +30,9 @@ export function headerValue(headers: IncomingHttpHeaders, name: string): string 
   return typeof value === 'string' && value !== '' ? receivedText(value) : undefined;
 }
 
-/** Its groups are the day and the time of day. */
-const ISO_TIME = /^(\d{4}-\d\d-\d\d)T((?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d)(?:\.\d+)?Z$/;
-/** `Date` takes as long to parse and print a day as all other headers of a reply take. */
-const httpDays = new LRUCache<string, string>({
-  max: 1024,
-  memoMethod: (day) => /^.*(?= 00:00:00 GMT$)/.exec(new Date(isoTimeMs(day)).toUTCString())?.[0] ?? '',
-});
-
 /** Converts a time from ISO 8601 to the format of RFC 9110. */
 export function httpDateOf(time: string): string {
-  const parts = ISO_TIME.exec(time);
-  const day = parts?.[1] === undefined ? '' : httpDays.memo(parts[1]);
-  return day === '' ? new Date(isoTimeMs(time)).toUTCString() : `${day} ${parts?.[2] ?? ''} GMT`;
+  return new Date(isoTimeMs(time)).toUTCString();
 }
 
 /** Drops what is `undefined`, so that parameters carry only what was given. */
