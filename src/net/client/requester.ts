@@ -37,6 +37,8 @@ export interface MethodOptions {
   readonly requestId?: string;
   /** Cancels the call, and then the body of its reply until that has ended. */
   readonly signal?: AbortSignal;
+  /** @internal Asked before a stream becomes a multipart upload. Otherwise it goes through a file. */
+  readonly allowsParts?: () => Promise<boolean>;
 }
 
 export interface Request {

@@ -15,6 +15,7 @@ const LARGEST_PART_BYTES = 1024 * MIB;
 /** Parts grow, so that an upload can have the 5 TiB of a single PUT, and a short one needs little memory. */
 const PARTS_PER_DOUBLING = 800;
 
+/** @internal */
 export function sizeOfPart(index: number, firstBytes: number): number {
   const doubled = firstBytes * 2 ** Math.floor(index / PARTS_PER_DOUBLING);
   return Math.max(firstBytes, Math.min(LARGEST_PART_BYTES, doubled));

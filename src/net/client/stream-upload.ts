@@ -57,7 +57,7 @@ export async function uploadStream(upload: StreamUpload): Promise<Answer> {
   const first = await parts.next();
   if (first.done === true) return send({ ...request, source: sourceOf(first.value, undefined) });
   const algorithm = request.name === 'PutObject' ? algorithmForParts(given) : undefined;
-  if (algorithm !== undefined) {
+  if (algorithm !== undefined && (await request.options.allowsParts?.()) !== false) {
     const inParts = new UploadInParts(upload, given, algorithm);
     try {
       return await inParts.run(first.value, parts);

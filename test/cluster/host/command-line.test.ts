@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, ListMultipartUploadsCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { RUNNING_RELEASE } from '../../../src/base/platform/version.ts';
-import { partBytesOf } from '../../../src/tools/cli/store/put-stream.ts';
+import { sizeOfPart } from '../../../src/net/client/stream-parts.ts';
 import { PREDASTORE, TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 
@@ -125,7 +125,7 @@ test('ca --with-nats adds the CA certificate of the NATS servers', async () => {
 }, 60_000);
 
 describe('put -', () => {
-  const [Bucket, PART] = ['piped', partBytesOf(0)];
+  const [Bucket, PART] = ['piped', 16 * 1024 * 1024];
   const bytes = randomBytes(2 * PART + 1);
   const get = (Key) => cluster.s3(1).send(new GetObjectCommand({ Bucket, Key }));
   const uploads = async () =>
@@ -179,7 +179,7 @@ describe('put -', () => {
   }, 60_000);
 
   test('has room for the 5 TiB of a single PUT', () => {
-    const sizes = Array.from({ length: 10_000 }, (_, index) => partBytesOf(index));
+    const sizes = Array.from({ length: 10_000 }, (_, index) => sizeOfPart(index, PART));
     expect(sizes.reduce((sum, size) => sum + size)).toBeGreaterThan(5 * 2 ** 40);
   });
 });

@@ -1,5 +1,6 @@
 // Runs an object command: connects to the cluster, and maps errors to messages and exit codes.
 
+import { MIB } from '../../../base/core/limits.ts';
 import {
   connectStore,
   optionsFrom,
@@ -123,9 +124,16 @@ const VARIABLES: Readonly<Record<VariableOption, string>> = {
   quic: 'PREDASTORE_QUIC',
 };
 
+/** Standard input up to this size is a single PUT. */
+const PART_BYTES = 16 * MIB;
+
 export async function openStore(options: ConnectionOptions, environment: Environment): Promise<Store> {
   // By default the client waits a minute for a node. A command reports an unreachable store within seconds.
-  return connectStore({ attempts: 4, ...(await connectionOf(options, environment)) });
+  return connectStore({
+    attempts: 4,
+    partSizeBytes: PART_BYTES,
+    ...(await connectionOf(options, environment)),
+  });
 }
 
 /** Without a NATS address, the cluster that operator commands find supplies the defaults. */

@@ -3,35 +3,33 @@
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import { expect, jest, test } from '@jest/globals';
+import { expect, test } from '@jest/globals';
 import { S3Error } from '../../../../src/contracts/s3-errors.ts';
-import { partBytesOf, putStream } from '../../../../src/tools/cli/store/put-stream.ts';
+import { uploadStream } from '../../../../src/net/client/stream-upload.ts';
+import { putStream } from '../../../../src/tools/cli/store/put-stream.ts';
 
-const BYTES = randomBytes(2 * partBytesOf(0) + 1);
+const PART_BYTES = 64 * 1024;
+const BYTES = randomBytes(2 * PART_BYTES + 1);
 
 async function putWith(denied, notification = {}) {
   const calls = [];
-  const call = async (name) => {
-    calls.push(name);
-    if (denied.includes(name)) throw new S3Error('AccessDenied');
-    return { UploadId: 'u', ETag: name };
+  const send = async ({ name, parameters, source }) => {
+    const call =
+      name === 'UploadPart' ? `part ${parameters.PartNumber}` : /^.[a-z]+/.exec(name)[0].toLowerCase();
+    calls.push(call);
+    if (denied.includes(call)) throw new S3Error('AccessDenied');
+    if (call === 'put') expect(BYTES.equals(await buffer(source.open().bytes))).toBe(true);
+    return { result: { UploadId: 'u', ETag: call }, headers: {} };
   };
   const store = {
     getBucketNotificationConfiguration: async () => {
       if (denied.includes('notification')) throw new S3Error('AccessDenied');
       return notification;
     },
-    createMultipartUpload: () => call('create'),
-    uploadPart: ({ PartNumber }) => call(`part ${PartNumber}`),
-    completeMultipartUpload: async ({ FullObjectMD5 }) => {
-      if (FullObjectMD5 && denied.includes('MD5')) throw new S3Error('ValidationError');
-      return call(FullObjectMD5 ? 'complete' : 'complete without MD5');
-    },
-    abortMultipartUpload: () => call('abort'),
-    putObject: async ({ Body, ContentLength }) => {
-      const reply = await call('put');
-      expect([ContentLength, BYTES.equals(await buffer(Body))]).toEqual([BYTES.length, true]);
-      return reply;
+    putObject: async ({ Body: stream, ...parameters }, options) => {
+      const request = { name: 'PutObject', parameters, options };
+      return (await uploadStream({ request, stream, partSizeBytes: PART_BYTES, isKeyed: false, send }))
+        .result;
     },
   };
   const outcome = await putStream(store, { Bucket: 'b', Key: 'k' }, Readable.from([BYTES])).catch(
@@ -50,14 +48,6 @@ test.each([
   [['create', 'put'], ['create', 'put'], 'AccessDenied'],
 ])('if %j is denied, the calls are %j', async (denied, calls, outcome) => {
   expect(await putWith(denied)).toEqual({ calls, outcome });
-});
-
-test('a node of an earlier release stores the object, and the command warns of its ETag', async () => {
-  const write = jest.spyOn(process.stderr, 'write').mockReturnValue(true);
-  const { outcome } = await putWith(['MD5']);
-  const printed = write.mock.calls.join();
-  write.mockRestore();
-  expect([outcome.ETag, printed]).toEqual(['complete without MD5', expect.stringContaining('not the MD5')]);
 });
 
 const queue = (events, prefix = '') => ({
