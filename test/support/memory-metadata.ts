@@ -99,8 +99,9 @@ export class MemoryMetadata implements MetadataStore {
       if (droppedName !== undefined) this.#remove(this.archive, droppedName, 'any');
       return outcome;
     },
-    list: async ({ bucketId, prefix, limit }) => {
-      const all = [...this.held].filter(([name]) => name.startsWith(`${bucketId}\0${prefix}`)).sort();
+    list: async ({ bucketId, prefix, after = '', limit }) => {
+      const isListed = (name) => name.startsWith(`${bucketId}\0${prefix}`) && name > `${bucketId}\0${after}`;
+      const all = [...this.held].filter(([name]) => isListed(name)).sort();
       const entries = all.slice(0, limit).map(([name, versioned]) => {
         return { kind: 'object' as const, object: { key: name.slice(bucketId.length + 1), ...versioned } };
       });

@@ -9,6 +9,7 @@ import { systemClock } from '../../../src/base/platform/clock.ts';
 import { TEST_CREDENTIALS, TEST_REGION } from '../../support/cluster.ts';
 import { md5 } from '../../support/faults/bodies.ts';
 import { FaultCluster } from '../../support/faults/fault-cluster.ts';
+import { MapHeadWorkload } from '../../support/faults/map-head-workload.ts';
 import { drawSchedule, runEpisode } from '../../support/faults/nemesis.ts';
 import { S3Wire } from '../../support/faults/s3-wire.ts';
 import { Workload } from '../../support/faults/workload.ts';
@@ -194,7 +195,7 @@ test('a paused node does not serve an object that was deleted right after the se
   expect([404, 503]).toContain(answer.status);
 }, 120_000);
 
-test('with leases for the cluster, changed and listed keys stay linearizable under cuts and pauses', async () => {
+test('with leases for the cluster, changed and listed keys and map heads stay linearizable under cuts and pauses', async () => {
   const chance = new SeededChance(process.env['FAULTS_SEED'] ?? `${Date.now()}`);
   await admin('AdminClusterLeases', { enabled: true, lease_ms: 300 });
   await at[writer].send({ method: 'PUT', path: '/history' });
@@ -202,17 +203,22 @@ test('with leases for the cluster, changed and listed keys stay linearizable und
     ...{ bucket: 'history', wires: Object.values(at), chance: chance.fork('workload') },
     ...{ workers: 16, hotKeys: 4, bodyBytesMax: 20_000, multipart: 0, pauseMs: 40 },
   });
+  const heads = new MapHeadWorkload({ wires: Object.values(at), chance: chance.fork('heads') });
+  await heads.createBucket();
   const faults = ['isolate-silent', 'pause-s3d', 'cut-one-way', 'pause-nats'] as const;
   const totalMs = 1_000 * Number(process.env['FAULTS_SECONDS'] ?? 0);
   const plan = { faults, nodes: cluster.nodes, totalMs, lastsMs: { least: 600, most: 1_500 } };
   const before = await leasedReads(third);
   workload.start();
+  heads.start();
   try {
     for (const episode of drawSchedule(plan, chance.fork('schedule'))) await runEpisode(cluster, episode);
-    await until(async () => (await leasedReads(third)) > before && workload.acknowledged > 50);
+    await until(
+      async () => (await leasedReads(third)) > before && workload.acknowledged > 50 && heads.found > 20,
+    );
   } finally {
-    await workload.stop();
+    await Promise.all([workload.stop(), heads.stop()]);
   }
   await workload.audit();
-  expect(workload.verdict()).toEqual([]);
+  expect([...workload.verdict(), ...heads.verdict()]).toEqual([]);
 }, 1_800_000);

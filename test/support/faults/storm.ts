@@ -11,6 +11,7 @@ import { AppendWorkload, SECOND_CLASS } from './append-workload.ts';
 import type { CallFigure } from './call-log.ts';
 import { leftBehind } from './difficult-clients.ts';
 import { FaultCluster, STREAM_MESSAGES, type FaultClusterOptions } from './fault-cluster.ts';
+import { MapHeadWorkload } from './map-head-workload.ts';
 import { drawSchedule, runEpisode, type Episode, type FaultName } from './nemesis.ts';
 import { Pulse } from './pulse.ts';
 import { SnapshotWorkload } from './snapshot-workload.ts';
@@ -117,11 +118,12 @@ ${plan.config ?? ''}`;
     chance: chance.fork('snapshots'),
   });
   const appends = new AppendWorkload({ wires, pulses, chance: chance.fork('appends') });
+  const heads = new MapHeadWorkload({ wires, pulses, chance: chance.fork('heads') });
   const volumes = new StormVolumes(cluster, plan.dataShards + plan.parityShards);
   try {
     for (const pulse of pulses) pulse.start();
     await defineSecondClass(cluster, plan.parityShards);
-    for (const workload of [...workloads, appends]) await workload.createBucket();
+    for (const workload of [...workloads, appends, heads]) await workload.createBucket();
     await plain.prefill(plan.coldObjects, plan.bodyBytesMax);
     const victim = chance.pick(cluster.nodes);
     const disks = checkerOfProcesses(cluster.cluster);
@@ -130,7 +132,7 @@ ${plan.config ?? ''}`;
     disks.noteDamage({ node: victim, kind: 'corrupt' });
     await volumes.prepare();
     const schedule = drawSchedule({ ...plan, nodes: cluster.nodes }, chance.fork('schedule'));
-    for (const running of [...workloads, ...mirrors, snapshots, appends, volumes]) running.start();
+    for (const running of [...workloads, ...mirrors, snapshots, appends, heads, volumes]) running.start();
     const faults: Record<string, number> = {};
     for (const episode of schedule) {
       plan.onEpisode?.(episode, performance.now() - beganAt);
@@ -138,7 +140,7 @@ ${plan.config ?? ''}`;
       await volumes.during(episode, () => runEpisode(cluster, episode));
       disks.checkProtection();
     }
-    await Promise.all([...workloads, snapshots, volumes].map((running) => running.stop()));
+    await Promise.all([...workloads, snapshots, heads, volumes].map((running) => running.stop()));
     await cluster.bringUp(cluster.nodes);
     await appends.finish();
     for (const audited of [...workloads, ...mirrors, snapshots, appends]) await audited.audit();
@@ -157,7 +159,7 @@ ${plan.config ?? ''}`;
       changes: appends.counts,
       ...callsOf(workloads),
       losses: [
-        ...[...workloads, snapshots, appends].flatMap((workload) => workload.verdict()),
+        ...[...workloads, snapshots, appends, heads].flatMap((workload) => workload.verdict()),
         ...mirrors.flatMap(({ violations }) => violations),
       ],
       volumeFailures: volumes.verdict(),
@@ -166,7 +168,9 @@ ${plan.config ?? ''}`;
     };
   } finally {
     await Promise.all(
-      [...workloads, ...mirrors, snapshots, appends, volumes, ...pulses].map((running) => running.stop()),
+      [...workloads, ...mirrors, snapshots, appends, heads, volumes, ...pulses].map((running) =>
+        running.stop(),
+      ),
     );
     if (process.env['FAULTS_KEEP_LOGS'] !== undefined)
       await keepLogs(cluster, process.env['FAULTS_KEEP_LOGS']);

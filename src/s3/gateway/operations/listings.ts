@@ -13,6 +13,7 @@ import { given } from '../header-text.ts';
 import type { GatewayReply, GatewayRequest, Handler } from '../operation.ts';
 import { tagsOf, XmlWriter } from '../xml-writer.ts';
 import { documentStart, FOREIGN_TO_XML } from '../xml.ts';
+import { findMapHead, isMapHeadLookup, MAP_HEAD_CONFIRMATION, refuseReadMode } from './map-head.ts';
 
 type Versions = Pick<ReplyOf<'ListObjectVersions'>, 'Versions' | 'DeleteMarkers'>;
 type Version = NonNullable<Versions['Versions']>[number];
@@ -65,6 +66,7 @@ export function pageOf(
 
 export async function listObjects(request: GatewayRequest): Promise<GatewayReply> {
   const fields = readFields(request, 'ListObjects');
+  refuseReadMode(request);
   const { result } = await request.call('ListObjects', fields);
   // boto3 requests encoded names but does not decode the page's prefix, so the prefix is sent unencoded if
   // XML can represent it.
@@ -80,6 +82,10 @@ export async function listObjectsV2(request: GatewayRequest): Promise<GatewayRep
   if (query.get('list-type') !== '2')
     throw invalidArgument('Invalid List Type', 'list-type', query.get('list-type') ?? '');
   const fields = readFields(request, 'ListObjectsV2');
+  if (isMapHeadLookup(request, fields)) {
+    const page = { ...(await findMapHead(request, fields)), ...given({ EncodingType: fields.EncodingType }) };
+    return { ...pageOf('ListObjectsV2', page), headers: MAP_HEAD_CONFIRMATION };
+  }
   if (fields.IncludeMetadata === true) refuseVersionTwoUrl(request);
   const { result } = await request.call('ListObjectsV2', fields).catch(retryableIfOutdated);
   const echo = { ContinuationToken: query.get('continuation-token'), StartAfter: query.get('start-after') };
