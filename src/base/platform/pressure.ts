@@ -44,7 +44,8 @@ const LATE_TICKS_MIN = 3;
 const USED_HIGH = 0.9;
 const USED_LOW = 0.85;
 
-const KINDS: readonly PressureKind[] = ['event-loop', 'memory', 'heap', 'descriptors'];
+/** The first that applies is the reason. `event-loop` comes last, because it refuses the fewest callers. */
+const KINDS: readonly PressureKind[] = ['memory', 'heap', 'descriptors', 'event-loop'];
 
 export class PressureWatch {
   readonly #options: PressureOptions;
@@ -69,7 +70,7 @@ export class PressureWatch {
 
   readonly reason: PressureGauge = () => {
     this.#unaskedTicks = 0;
-    return this.#pressed.values().next().value;
+    return this.#pressed.size === 0 ? undefined : KINDS.find((kind) => this.#pressed.has(kind));
   };
 
   start(): void {

@@ -16,7 +16,7 @@ import type { Clock } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
-import type { PressureGauge } from '../../base/platform/pressure.ts';
+import type { PressureGauge, PressureKind } from '../../base/platform/pressure.ts';
 import type { Claimant } from './fair-queue.ts';
 import { OPERATIONS_WAITING_MAX } from '../../base/core/limits.ts';
 import type { Direction, LinkLoad } from '../../base/core/link-load.ts';
@@ -154,17 +154,22 @@ export class Admission {
     const claimant = { account: accountId ?? '', signal };
     if (revoking !== undefined && this.isCongested() && this.#passes.tryTake(revoking))
       return new RunningRequest(claimant, NO_SLOT, this.#budgets, this.#tenantReads);
-    if (this.#options.pressure() !== undefined && !this.#isSpared(accountId)) throw this.#refuse('pressure');
+    const pressure = this.#options.pressure();
+    if (pressure !== undefined && !this.#isSpared(accountId, pressure)) throw this.#refuse('pressure');
     const slot = this.#slots.take(claimant, isRead);
     this.#scheduleSample();
     const reads = accountId === SYSTEM_ACCOUNT ? this.#systemReads : this.#tenantReads;
     return whenResolved(slot, (taken) => new RunningRequest(claimant, taken, this.#budgets, reads));
   }
 
-  /** While the pressure refuses tenants, that is what relieves the node, and the system account goes on. */
-  #isSpared(accountId: string | undefined): boolean {
+  /**
+   * While the pressure refuses tenants, that is what relieves the node, and the system account goes on. It
+   * also goes on without CPU time: its guests have few requests in flight, and three refusals pause one.
+   */
+  #isSpared(accountId: string | undefined, pressure: PressureKind): boolean {
     const nowMs = this.#options.clock.monotonicMs();
-    if (accountId === SYSTEM_ACCOUNT) return nowMs - this.#tenantRefusedMs < SPARED_MS;
+    if (accountId === SYSTEM_ACCOUNT)
+      return pressure === 'event-loop' || nowMs - this.#tenantRefusedMs < SPARED_MS;
     this.#tenantRefusedMs = nowMs;
     return false;
   }

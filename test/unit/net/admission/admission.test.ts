@@ -147,6 +147,12 @@ describe('request slots', () => {
     await clock.advance(5_000);
     await expect(async () => admission.admit(SYSTEM_ACCOUNT)).rejects.toMatchObject(OVERLOADED);
   });
+
+  test('a lack of CPU time refuses tenants, but never the system account', async () => {
+    const { admission } = setUp({ pressure: () => 'event-loop' });
+    expect(await admission.admit(SYSTEM_ACCOUNT)).toBeDefined();
+    await expect(async () => admission.admit('tenant')).rejects.toMatchObject(OVERLOADED);
+  });
 });
 
 describe('the memory budget', () => {
