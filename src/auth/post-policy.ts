@@ -6,6 +6,7 @@
 import { deniedBecause, S3Error } from '../contracts/s3-errors.ts';
 import { decodeText, lowerCased, trimmed } from '../base/core/text.ts';
 import { zonedTimeMs } from '../base/core/time-text.ts';
+import { repeatedNameIn } from '../base/core/json-names.ts';
 import { isObject } from '../contracts/stored-fields.ts';
 
 type Match = 'eq' | 'starts-with';
@@ -40,6 +41,8 @@ export function parsePostPolicy(base64: string, isLenient = false): PostPolicy {
   if (decoded.kind === 'foreign') throw invalid(`The policy is ${decoded.encoding}: write it in UTF-8.`);
   const document = jsonOf(decoded.text);
   if (!isObject(document)) throw invalid('Invalid JSON.');
+  const repeated = repeatedNameIn(decoded.text);
+  if (repeated !== undefined) throw invalid(`The name ${repeated} occurs twice in one object.`);
   const { expiration, conditions, ...others } = document;
   const [unexpected] = Object.keys(others);
   if (unexpected !== undefined) throw invalid(`Unexpected: ${JSON.stringify(unexpected)}`);

@@ -7,7 +7,7 @@ import { mayBeOperatorKey, OPERATOR_ACCOUNT } from '../auth/operator-keys.ts';
 import { parseNewIdentityPolicy, PolicyProblem } from '../auth/policy/document.ts';
 import { policyWithScope, scopeOf } from '../auth/policy/key-scope.ts';
 import { refuseDerivedNames } from '../auth/policy/snapshot-names.ts';
-import { isNestedTooDeeply } from '../contracts/document-limits.ts';
+import { checkNewPolicyText } from '../auth/policy/policy-text.ts';
 import type { SecretCipher } from '../auth/secret-cipher.ts';
 import { isFirstKeyOf, type KeyDerivation } from '../contracts/key-derivation.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
@@ -248,7 +248,7 @@ export function policyAfter(asked: Limits, before: string): string {
 
 function requirePolicy(text: string): void {
   try {
-    if (isNestedTooDeeply(text)) throw new PolicyProblem('The policy is nested too deeply.');
+    checkNewPolicyText(text);
     parseNewIdentityPolicy(text);
     refuseDerivedNames(text);
   } catch (error) {

@@ -158,6 +158,12 @@ export interface ConditionText {
   readonly wanted: readonly string[];
 }
 
+/** The first value that a date operator cannot compare. */
+export function invalidDateIn({ operator, wanted }: ConditionText): string | undefined {
+  if (!/^(For\w+:)?Date/.test(operator)) return undefined;
+  return wanted.find((value) => !value.includes('${') && parseDate(value) === undefined);
+}
+
 /** Compiles one key of one operator. `variables` says whether the policy's version supports variables. */
 export function compileCondition(
   text: ConditionText,

@@ -368,7 +368,7 @@ function compiledConditions(
   return { conditions, unsupported: conditions.some((condition) => condition.unsupported) };
 }
 
-function lenientConditions(value: unknown): readonly ConditionText[] | undefined {
+export function lenientConditions(value: unknown): readonly ConditionText[] | undefined {
   try {
     return conditionTexts(value);
   } catch {

@@ -4,7 +4,6 @@
 // A statement may have unsupported parts that can never match a request to this store. Those are removed from
 // the form that nodes evaluate, so that nodes of earlier releases come to the same decisions.
 
-import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
 import { compileCondition, parseOperator, type ConditionText } from './condition.ts';
 import {
   checkFields,
@@ -26,6 +25,7 @@ import {
   OPERATOR_ACTIONS,
   storeActions,
 } from './store-requests.ts';
+import { checkNewPolicyText } from './policy-text.ts';
 
 /** A policy needs a statement, and this one matches no action. */
 export const NO_STATEMENT: Json = { Effect: 'Allow', Action: 'none:null', Resource: '*' };
@@ -45,7 +45,7 @@ export interface PolicyScope {
 
 /** Throws PolicyProblem. */
 export function openEnforceable(text: string, scope: PolicyScope = {}): EnforceablePolicy {
-  if (isNestedTooDeeply(text)) throw new PolicyProblem('The policy is nested too deeply.');
+  checkNewPolicyText(text);
   const { version, statements: written } = openDocument(text);
   const statements = written.map((statement, index) => {
     try {

@@ -6,7 +6,7 @@
 //   2. Another account sees no difference, except that its `RoleArn` may name a role in Ceph's form.
 
 import { textsOf, type Json } from '../../auth/policy/document.ts';
-import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
+import { policyTextProblem } from '../../auth/policy/policy-text.ts';
 import { operations } from '../../contracts/operations.ts';
 import { mapHandlers, type OperationTable } from '../../s3/service/handler.ts';
 import { anyFields, isObject, parsed } from '../../contracts/stored-fields.ts';
@@ -87,7 +87,7 @@ function percentEncoded(translate: Translation): Translation {
 
 /** Returns a malformed document unchanged, so that the handler refuses it with its own error. */
 function withStatements(text: string, change: (statement: Json) => Json): string {
-  if (isNestedTooDeeply(text)) return text;
+  if (policyTextProblem(text) !== undefined) return text;
   const document = parsed(anyFields, text);
   if (document === undefined) return text;
   const changed = (one: unknown): unknown => (isObject(one) ? change(one) : one);

@@ -11,7 +11,7 @@ import { concernsStore, openEnforceable } from '../../auth/policy/enforceable.ts
 import { OF_TENANT, statementsOf, sumOf } from '../../auth/policy/inline-sum.ts';
 import { refuseDerivedNames } from '../../auth/policy/snapshot-names.ts';
 import type { TextMatcher } from '../../auth/policy/statement.ts';
-import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
+import { policyTextProblem } from '../../auth/policy/policy-text.ts';
 import type { IamIdentity } from '../../contracts/iam.ts';
 import { deniedBecause, S3Error } from '../../contracts/s3-errors.ts';
 import { POLICY_STATEMENTS_MAX } from '../../base/core/limits.ts';
@@ -105,7 +105,8 @@ export function requireNoPolicies({ policies }: IamIdentity): void {
 
 /** The document without white space, which AWS does not count either. */
 export function compactDocument(text: string, bytesMax: number): string {
-  if (isNestedTooDeeply(text)) throw malformed('The policy is nested too deeply.');
+  const problem = policyTextProblem(text);
+  if (problem !== undefined) throw malformed(problem);
   let compact: string;
   try {
     compact = JSON.stringify(JSON.parse(text));

@@ -9,6 +9,7 @@ import type { Random } from '../../base/platform/random.ts';
 import { parseKeySet, type KeySet } from './key-set.ts';
 import { isHttpsUrl, reasonOf } from './provider-http.ts';
 import { isListedAsPlain } from './public-addresses.ts';
+import { repeatedNameIn } from '../../base/core/json-names.ts';
 
 export type Settings = Omit<RequestOf<'AdminSetOidcProvider'>, 'account' | 'issuer'>;
 export type ConsoleSettings = NonNullable<ProviderRecord['console']>;
@@ -82,6 +83,9 @@ function checkKeySource({ issuer, ca, keys, jwksUrl, console }: ProviderRecord):
   if (jwksUrl !== undefined && !isHttpsUrl(jwksUrl))
     throw invalidRequest('The JWKS URL must be an https URL without a user name or password.');
   if (keys === undefined) return;
+  const repeated = repeatedNameIn(keys);
+  if (repeated !== undefined)
+    throw invalidRequest(`The key set has the name ${repeated} twice in one object.`);
   if (jwksUrl !== undefined)
     throw invalidRequest('A JWKS URL has no effect with a static key set. Remove one of them.');
   if (ca !== undefined && console === undefined)

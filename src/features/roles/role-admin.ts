@@ -9,6 +9,7 @@ import { openEnforceable } from '../../auth/policy/enforceable.ts';
 import { scopeOf } from '../../auth/policy/key-scope.ts';
 import { sharedTrustProblem } from '../../auth/policy/open-trust.ts';
 import { newSpellingIn, parseTrustPolicy, type TrustStatement } from '../../auth/policy/trust-policy.ts';
+import { checkNewPolicyText } from '../../auth/policy/policy-text.ts';
 import { policyAfter } from '../../cluster/access-key-changes.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import {
@@ -275,6 +276,7 @@ function enforcedPolicy(policy: string): string {
 
 function statementsIn(trustPolicy: string): readonly TrustStatement[] {
   try {
+    checkNewPolicyText(trustPolicy);
     return parseTrustPolicy(trustPolicy);
   } catch (error) {
     if (error instanceof PolicyProblem) throw invalidRequest(`Invalid trust policy: ${error.message}`);

@@ -15,6 +15,7 @@ import { deniedBecause, invalidRequest, S3Error } from '../../contracts/s3-error
 import { present } from '../../base/core/assert.ts';
 import { bodyOf } from '../../base/core/body.ts';
 import { nodeId, NODE_ID_MAX, type NodeId } from '../../base/core/ids.ts';
+import { repeatedNameIn } from '../../base/core/json-names.ts';
 import { isObject } from '../../contracts/stored-fields.ts';
 import type { GatewayReply, GatewayRequest, Operation } from './operation.ts';
 import type { RequestContext } from './s3-client.ts';
@@ -103,6 +104,8 @@ export function jsonParameters(document: string, name: OperationName): object {
   if (document === '') return {};
   const excess = jsonExcessOf(Buffer.from(document), documentLimitsOf(name));
   if (excess !== undefined) throw invalidRequest(`The body ${excess}.`);
+  const repeated = repeatedNameIn(document);
+  if (repeated !== undefined) throw invalidRequest(`The body has the name ${repeated} twice in one object.`);
   try {
     const parameters: unknown = JSON.parse(document);
     if (isObject(parameters)) return parameters;

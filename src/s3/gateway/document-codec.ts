@@ -31,15 +31,15 @@ export function readDeclared<Name extends OperationName, Member extends keyof Re
 }
 
 /**
- * Runs `read` on a document. An element that it does not read is an error, because a setting would otherwise
- * be accepted and lost.
+ * Runs `read` on a document. An element, text or attribute that it does not read is an error, because a
+ * setting would otherwise be accepted and lost.
  */
 export function readXml<T>(root: XmlElement | undefined, read: (root: XmlElement) => T): T {
   if (root === undefined) throw malformedXml('Send the document as the body.');
   const result = read(root);
   const { overlooked } = root;
   if (overlooked === undefined) return result;
-  throw malformedXml(`Remove ${overlooked}, or correct its name or its place.`, overlooked);
+  throw malformedXml(overlooked.remedy, overlooked.element);
 }
 
 /** Reads the value of one element according to its shape. */

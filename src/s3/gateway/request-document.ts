@@ -94,7 +94,7 @@ function occurrences(slice: Buffer, tag: string): number {
 async function decodeAhead(elements: readonly XmlElement[]): Promise<void> {
   let characters = 0;
   for (const element of elements) {
-    characters += element.text.length;
+    characters += element.peekText().length;
     if (characters * '&amp;'.length < TEXT_LENGTH_MAX) continue;
     characters = 0;
     await nextTurn();

@@ -6,7 +6,7 @@
 
 import { DOCUMENT_DEPTH_MAX, type DocumentLimits } from '../../contracts/document-limits.ts';
 import { malformedXml, type S3Error } from '../../contracts/s3-errors.ts';
-import { FOREIGN_TO_XML, XmlElement } from './xml.ts';
+import { FOREIGN_TO_XML, NOT_SPACE, XmlElement, type UnusedPart } from './xml.ts';
 
 type Limits = Pick<DocumentLimits, 'nodes' | 'children'>;
 
@@ -15,7 +15,11 @@ const SPACE = '[ \\t\\n]';
 const TAG_NAME = new RegExp(NAME, 'y');
 const ATTRIBUTE = new RegExp(`${SPACE}+(${NAME})${SPACE}*=${SPACE}*(?:"([^"<]*)"|'([^'<]*)')`, 'y');
 const TAG_END = new RegExp(`${SPACE}*/?>`, 'y');
-const NOT_SPACE = /[^ \t\n]/;
+/**
+ * The attributes that serializers add: namespaces, which Go writes as `_xmlns:` when it repeats them, and
+ * those of XML Schema, under any prefix.
+ */
+const SCHEMA_ATTRIBUTE = /^(xmlns|_?xmlns:.+|.+:(type|nil|schemaLocation|noNamespaceSchemaLocation))$/;
 const INVALID_TAG = 'Correct the syntax of the tags, and write a less-than sign in text as &lt;.';
 const ATTRIBUTES_MAX = 16;
 /**
@@ -122,8 +126,22 @@ export class XmlParser {
       if (names.includes(name) || names.push(name) > ATTRIBUTES_MAX)
         throw malformedXml(`Give ${element.name} at most ${ATTRIBUTES_MAX} attributes, each once.`);
       this.#count();
-      if (localName(name) === 'type') element.type = double ?? single;
+      this.#attribute(element, name, double ?? single ?? '');
     }
+  }
+
+  #attribute(element: XmlElement, name: string, value: string): void {
+    if (element.name === 'Grantee' && localName(name) === 'type') element.type = value;
+    // MinIO's SDK for Java names the class of a list.
+    else if (!SCHEMA_ATTRIBUTE.test(name) && !(name === 'class' && value.startsWith('java.'))) {
+      const remedy = `Remove the attribute ${name} of ${element.name}. Write a value as the text of its element.`;
+      this.#noteStray({ element: element.name, remedy });
+    }
+  }
+
+  /** The parser refuses no such part itself, because it also reads the replies of other servers. */
+  #noteStray(part: UnusedPart | undefined): void {
+    if (this.#root !== undefined) this.#root.stray ??= part;
   }
 
   #endTag(text: string, from: number): number {
@@ -132,6 +150,7 @@ export class XmlParser {
       throw malformedXml('Each end tag must match its start tag.');
     const element = this.#open.pop();
     if (element?.isEscaped === true) this.escaped.push(element);
+    else if (element?.content[0] !== undefined) this.#noteStray(element.unreadText);
     const nameEnd = from + name.length;
     const end = text.charCodeAt(nameEnd) === GREATER ? nameEnd + 1 : endOf(TAG_END, text, nameEnd);
     if (text.charCodeAt(end - 2) === SLASH) throw malformedXml(INVALID_TAG);

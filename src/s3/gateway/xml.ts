@@ -20,6 +20,14 @@ const PREDEFINED: ReadonlyMap<string, string> = new Map([
 // eslint-disable-next-line no-control-regex -- control characters are what has to be found
 export const FOREIGN_TO_XML = /[\u0000-\u0008\u000b\u000c\u000e-\u001f\ufffe\uffff\p{Surrogate}]/u;
 
+export const NOT_SPACE = /[^ \t\n\r]/;
+
+/** A part of a document that has no effect. */
+export interface UnusedPart {
+  readonly element: string;
+  readonly remedy: string;
+}
+
 /**
  * One element of a parsed document: its text, and its children in order by name. It knows which of them were
  * read.
@@ -29,9 +37,12 @@ export class XmlElement {
   readonly name: string;
   /** The only attribute that S3 uses: `xsi:type` of a grantee. */
   type: string | undefined;
+  /** In the root: the first attribute or text of the document that no reader could use. */
+  stray: UnusedPart | undefined;
   #children: XmlElement[] | undefined;
   #rawText = '';
   #text: string | undefined;
+  #isTextRead = false;
   #use: 'unread' | 'read' | 'ignored' = 'unread';
 
   constructor(name: string) {
@@ -45,7 +56,7 @@ export class XmlElement {
 
   /** For the parser: text whose references are not decoded yet. */
   appendText(rawText: string): void {
-    if (this.#children === undefined) this.#rawText += rawText;
+    if (this.#children === undefined || NOT_SPACE.test(rawText)) this.#rawText += rawText;
   }
 
   /** The children, without marking them as read. */
@@ -68,7 +79,21 @@ export class XmlElement {
   /** The text of an element without children. */
   get text(): string {
     if (this.#children !== undefined) throw malformedXml(`${this.name} must hold text, not elements.`);
+    this.#isTextRead = true;
+    return this.peekText();
+  }
+
+  /** The text, without marking it as read. */
+  peekText(): string {
     return (this.#text ??= decodeReferences(this.#rawText));
+  }
+
+  /** The element's own text, if it is more than white space and was not read. */
+  get unreadText(): UnusedPart | undefined {
+    if (this.#isTextRead || !NOT_SPACE.test(this.#rawText) || !NOT_SPACE.test(this.peekText()))
+      return undefined;
+    const remedy = `${this.name} must hold elements, not text. Put the text into its element, or remove it.`;
+    return { element: this.name, remedy };
   }
 
   children(name: string): readonly XmlElement[] {
@@ -89,20 +114,20 @@ export class XmlElement {
     return found;
   }
 
-  /** Lets the named children (or all children) have content that is not read. */
+  /** Lets the named children have content that is not read. */
   leaveOut(...names: readonly string[]): void {
-    for (const child of this.#children ?? NONE)
-      if (names.length === 0 || names.includes(child.name)) child.#use = 'ignored';
+    for (const child of this.#children ?? NONE) if (names.includes(child.name)) child.#use = 'ignored';
   }
 
-  /** The name of the first descendant that was not read. */
-  get overlooked(): string | undefined {
+  /** The first part in this element that was not read. */
+  get overlooked(): UnusedPart | undefined {
     for (const child of this.#children ?? NONE) {
-      if (child.#use === 'unread') return child.name;
+      if (child.#use === 'unread')
+        return { element: child.name, remedy: `Remove ${child.name}, or correct its name or its place.` };
       const inside = child.#use === 'read' ? child.overlooked : undefined;
       if (inside !== undefined) return inside;
     }
-    return undefined;
+    return this.stray ?? this.unreadText;
   }
 }
 

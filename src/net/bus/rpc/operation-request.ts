@@ -11,6 +11,7 @@ import {
 } from '../../../base/core/body.ts';
 import { INLINE_BODY_BYTES_MAX, PUT_BYTES_MAX, REQUEST_HEADER_BYTES_MAX } from '../../../base/core/limits.ts';
 import { decodeText } from '../../../base/core/text.ts';
+import { repeatedNameIn } from '../../../base/core/json-names.ts';
 import { documentLimitsOf, jsonExcessOf } from '../../../contracts/document-limits.ts';
 import type { OperationDescription } from '../../../contracts/operations.ts';
 import { S3Error, validationError } from '../../../contracts/s3-errors.ts';
@@ -109,6 +110,9 @@ function parsePayload(data: Uint8Array): Record<string, unknown> {
 function parseDocument(text: string): Record<string, unknown> {
   const document = parseObject(text);
   if (document === undefined) throw validationError('the request is not a JSON object');
+  const repeated = repeatedNameIn(text);
+  if (repeated !== undefined)
+    throw validationError(`the request has the name ${repeated} twice in one object`);
   return document;
 }
 

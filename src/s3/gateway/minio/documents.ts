@@ -158,7 +158,7 @@ function find(element: XmlElement, name: string): XmlElement | undefined {
 /** White space is significant only in a prefix. */
 function holds(element: XmlElement, value: string): boolean {
   if (element.content.length > 0) return false;
-  return (element.name === 'Prefix' ? element.text : element.text.trim()) === value;
+  return (element.name === 'Prefix' ? element.peekText() : element.peekText().trim()) === value;
 }
 
 function leafOf(name: string, text: string): XmlElement {

@@ -3,8 +3,8 @@
 // Invariant: no Deny changes its meaning, and no Allow grows. A policy that AWS accepts keeps its text.
 
 import { isDeepStrictEqual } from 'node:util';
-import { isNestedTooDeeply } from '../../../contracts/document-limits.ts';
 import { anyFields, isObject, parsed } from '../../../contracts/stored-fields.ts';
+import { policyTextProblem } from '../../../auth/policy/policy-text.ts';
 
 /** They allow no request here. */
 const MINIO_ACTIONS: ReadonlySet<unknown> = new Set([
@@ -19,7 +19,7 @@ const MINIO_ACTIONS: ReadonlySet<unknown> = new Set([
 
 /** Undefined for a policy without statements, with which applications make a bucket private. */
 export function inAwsGrammar(text: string): string | undefined {
-  const document = isNestedTooDeeply(text) ? undefined : parsed(anyFields, text);
+  const document = policyTextProblem(text) === undefined ? parsed(anyFields, text) : undefined;
   const { ID, Id = ID, Version, Statement: written, ...unknown } = document ?? {};
   if (Object.keys(unknown).length > 0 || !(written === null || Array.isArray(written))) return text;
   const Statement = (written ?? []).flatMap(withoutMinioActions).map(withoutEmptyResource);

@@ -51,6 +51,6 @@ function parsePart(part: XmlElement): Part {
     if (checksum !== undefined) parsed[name] = checksum;
   }
   // Some clients repeat the size and time that ListParts returned for a part.
-  part.leaveOut();
+  part.leaveOut('Size', 'LastModified');
   return parsed;
 }

@@ -2,6 +2,7 @@
 // permission to encrypt or decrypt with a key.
 
 import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
+import { repeatedNameIn } from '../../../base/core/json-names.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { BucketRecord, KmsUse } from '../../../contracts/records.ts';
 import { deniedBecause, invalidArgument, isS3Error } from '../../../contracts/s3-errors.ts';
@@ -92,7 +93,8 @@ export function contextOf({ kms }: { readonly kms?: KmsUse }): { SSEKMSEncryptio
 function encryptionContext(text: string | undefined): { context?: string } {
   if (text === undefined) return {};
   try {
-    const value: unknown = JSON.parse(Buffer.from(text, 'base64').toString('utf8'));
+    const json = Buffer.from(text, 'base64').toString('utf8');
+    const value: unknown = repeatedNameIn(json) === undefined ? JSON.parse(json) : undefined;
     const isContext = typeof value === 'object' && value !== null && !Array.isArray(value);
     if (isContext && Object.values(value).every((one) => typeof one === 'string')) return { context: text };
   } catch {

@@ -6,7 +6,7 @@ import { IS_SNAPSHOT_KEY, isSessionKey, TOKEN_ISSUE_TIME_KEY } from '../../../au
 import { parseBucketPolicy, PolicyProblem, type Policy } from '../../../auth/policy/document.ts';
 import { isPublicPolicy } from '../../../auth/policy/public-policy.ts';
 import { refuseDerivedNames } from '../../../auth/policy/snapshot-names.ts';
-import { isNestedTooDeeply } from '../../../contracts/document-limits.ts';
+import { checkNewPolicyText } from '../../../auth/policy/policy-text.ts';
 import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import { accessOf, authorizeOwnBucket } from '../access/access.ts';
 import { notConfigured, onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
@@ -69,8 +69,8 @@ function requireProviderKeysEverywhere({ sts }: ServiceParts, { statements }: Po
 }
 
 function readPolicy({ accounts, userKeys }: ServiceParts, text: string, bucket: string): Policy {
-  if (isNestedTooDeeply(text)) throw new S3Error('MalformedPolicy', 'The policy is nested too deeply.');
   try {
+    checkNewPolicyText(text);
     refuseDerivedNames(text);
     userKeys.refuseAsPrincipals(text);
     return parseBucketPolicy(text, { bucket, aliases: (name) => accounts.principalOf(name) });

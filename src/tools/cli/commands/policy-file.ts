@@ -9,6 +9,7 @@ import { parseOperator, type Condition } from '../../../auth/policy/condition.ts
 import { PolicyProblem, parseNewIdentityPolicy } from '../../../auth/policy/document.ts';
 import { scopeOf } from '../../../auth/policy/key-scope.ts';
 import { parseTrustPolicy } from '../../../auth/policy/trust-policy.ts';
+import { checkNewPolicyText } from '../../../auth/policy/policy-text.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import { BUCKET_POLICY_BYTES_MAX } from '../../../base/core/limits.ts';
 import { openTextFile, textIn } from '../../../base/platform/text-file.ts';
@@ -51,6 +52,7 @@ function readChecked(given: string, check: (text: string, source: string) => rea
     : textIn(given, openTextFile(given, { what: 'policy', limitBytes: BUCKET_POLICY_BYTES_MAX }).decoded);
   requireJson(source, text);
   try {
+    checkNewPolicyText(text);
     return { text, warnings: check(text, source) };
   } catch (error) {
     throw error instanceof PolicyProblem ? misuse(`${source}: ${error.message}`, error) : error;
