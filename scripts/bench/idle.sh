@@ -23,7 +23,7 @@ nodes=() servers=()
 predastore() { node "$checkout/dist/src/bin/predastore.js" "$@"; }
 
 clean_up() {
-  kill -KILL "${nodes[@]}" "${servers[@]}" 2>/dev/null || predastore down 3node >/dev/null || true
+  kill -KILL "${nodes[@]}" "${servers[@]}" 2>/dev/null || predastore dev down 3node >/dev/null || true
   rm -rf "$PREDA_DIR"
 }
 
@@ -52,7 +52,7 @@ measure() {
 trap clean_up EXIT
 ip link set lo up
 cd "$checkout"
-predastore up 3node --wait >/dev/null
+predastore dev up 3node --wait >/dev/null
 for pid in $(pgrep --ns $$ --nslist net -x nats-server); do
   servers+=("$pid")
   nodes+=("$(ps -o ppid= -p "$pid" | tr -d ' ')")

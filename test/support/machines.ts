@@ -103,9 +103,9 @@ export class Machine {
     return this.json('init', ...this.setupFlags, ...flags);
   }
 
-  /** `predastore token create`; resolves with the token. */
+  /** `predastore token add`; resolves with the token. */
   async token(...flags: readonly string[]): Promise<string> {
-    return (await this.json<{ token: string }>('token', 'create', ...flags)).token;
+    return (await this.json<{ token: string }>('token', 'add', ...flags)).token;
   }
 
   /** `predastore join` with a token, or with a new token of a node; resolves when this node is in the ring. */

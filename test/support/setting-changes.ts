@@ -61,7 +61,7 @@ export const SETTERS: readonly Setter[] = [
     options: RATES,
     more: {
       'bucket rate-limit photos --clear': ['--requests 500', '--bytes 50M'],
-      'rate-limit --bucket photos --lift': ['--requests 500', '--bytes 50M'],
+      'bucket rate-limit --bucket photos --clear': ['--requests 500', '--bytes 50M'],
     },
   },
   { line: 'bucket rate-limit --account acme', show: 'bucket rate-limit --account acme', options: RATES },
@@ -75,7 +75,7 @@ export const SETTERS: readonly Setter[] = [
     },
     more: {
       'bucket fast-reads photos --clear': ['--write-once', '--full-copy', '--lease-ms 200'],
-      'fast-reads --bucket photos --remove': ['--write-once', '--full-copy', '--lease-ms 200'],
+      'bucket fast-reads --bucket photos --clear': ['--write-once', '--full-copy', '--lease-ms 200'],
     },
     others: ['--convert'],
   },

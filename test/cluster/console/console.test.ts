@@ -363,14 +363,14 @@ account_id = "000000000000"`;
     'a read-only key of the operator account gains no admin rights when it may write again',
     async () => {
       const flags = ['--account', '000000000000', '--name', 'auditor', '--read-only', '--json'];
-      const { access_key_id: id } = JSON.parse((await cluster.predastore('key', 'create', ...flags)).text);
+      const { access_key_id: id } = JSON.parse((await cluster.predastore('key', 'add', ...flags)).text);
       await signIn(OPERATOR, '#keys');
       await page.getByRole('row', { name: 'auditor' }).getByRole('button', { name: 'Change' }).click();
       await page.getByLabel('Read-only').uncheck();
       await page.getByRole('button', { name: 'Save changes' }).click();
       await page.getByText('The key was updated').waitFor();
       expect((await cluster.predastore('key', 'show', id)).text).toContain('read-write in *');
-      await cluster.predastore('key', 'revoke', id);
+      await cluster.predastore('key', 'remove', id);
     },
     LIMIT_MS,
   );

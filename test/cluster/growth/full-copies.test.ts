@@ -30,7 +30,8 @@ let firstVersion: string;
 
 const put = (node: number, Key: string, more = {}) =>
   cluster.s3(node, 6).send(new PutObjectCommand({ Bucket, Key, Body, ...more }));
-const fastReads = (...args: string[]) => cluster.predastore('fast-reads', '--bucket', Bucket, ...args);
+const fastReads = (...args: string[]) =>
+  cluster.predastore('bucket', 'fast-reads', '--bucket', Bucket, ...args);
 
 async function read(node: number, Key: string, more = {}): Promise<Buffer> {
   const reply = await cluster.s3(node, 6).send(new GetObjectCommand({ Bucket, Key, ...more }));
@@ -197,7 +198,7 @@ test(
       expect(await blobOf(chunk, 'predastore')).toMatchObject(copiesFrom(2));
       expect(await blobOf(config, 'predastore')).toMatchObject({ k: 2 });
 
-      expect(await fastReads('--remove', '--convert')).toMatchObject({ code: 0 });
+      expect(await fastReads('--clear', '--convert')).toMatchObject({ code: 0 });
       expect(await blobOf('copy/3')).toMatchObject({ k: 2, m: 1 });
     } finally {
       child.kill();

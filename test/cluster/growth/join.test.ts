@@ -84,7 +84,7 @@ describe('a cluster that begins with init', () => {
   });
 
   test('the command that token add prints joins a machine, which serves the old objects and is active', async () => {
-    const { stdout } = await first.predastore('token', 'create');
+    const { stdout } = await first.predastore('token', 'add');
     expect(stdout).toMatch(/^echo pdjoin1_[\w-]+ \| predastore join -\n$/);
     token = stdout.split(' ')[1]!;
     const line = `${stdout.trim()} ${second.setupFlags.join(' ')} --domain rack-b --weight 2`;
@@ -122,18 +122,18 @@ describe('a cluster that begins with init', () => {
   test('tokens are listed and revoked on any node', async () => {
     const { id, token: revoked } = await second.json<{ id: string; token: string }>(
       'token',
-      'create',
+      'add',
       '--ttl',
       '5m',
     );
-    expect(await first.json('token', 'revoke', id)).toMatchObject({ id, state: 'revoked' });
+    expect(await first.json('token', 'remove', id)).toMatchObject({ id, state: 'revoked' });
     const { tokens } = await second.json<{ tokens: unknown[] }>('token', 'list');
     expect(tokens).toMatchObject([{ state: 'open' }, { state: 'used', node: 2 }, { id, state: 'revoked' }]);
     expect(await machines.add().tryJoin(revoked)).toMatchObject({
       code: 2,
       stderr: expect.stringContaining('revoked'),
     });
-    expect(await first.predastore('token', 'revoke', '0'.repeat(16))).toMatchObject({ code: 3 });
+    expect(await first.predastore('token', 'remove', '0'.repeat(16))).toMatchObject({ code: 3 });
   });
 
   test('two machines join at once, one of them by a file and without starting', async () => {
@@ -174,7 +174,7 @@ test('a cluster from a configuration file issues tokens too, and the new file do
   try {
     await cluster.s3().send(new CreateBucketCommand({ Bucket }));
     await cluster.s3().send(new PutObjectCommand({ Bucket, Key: 'old', Body: 'from the file' }));
-    const { text } = await cluster.predastore('token', 'create');
+    const { text } = await cluster.predastore('token', 'add');
     const machine = machines.add();
     expect(await machine.join(text, '--port', '9443')).toMatchObject({
       node: 2,

@@ -121,7 +121,7 @@ test('commands hand out the public endpoint, with the CA that verifies it', asyn
   const ca = join(first.configDir, 'ca.pem');
   const added = await first.json('user', 'add', 'app', '--bucket', 'app');
   expect(added).toMatchObject({ endpoint: gateway.endpoint, ca_file: ca });
-  expect(await second.json('key', 'create', '--bucket', 'app')).toMatchObject({ endpoint: gateway.endpoint });
+  expect(await second.json('key', 'add', '--bucket', 'app')).toMatchObject({ endpoint: gateway.endpoint });
   const { environment } = await first.json('env');
   expect(environment).toMatchObject({ AWS_ENDPOINT_URL: gateway.endpoint, AWS_CA_BUNDLE: ca });
   // The gateway without storage accepts another region, too.

@@ -51,13 +51,13 @@ async function expectEverythingAt(node) {
   expect(await contentsOf(node, `${Bucket}-snap-1-s3alias`)).toEqual(IN_SNAPSHOT);
   expect(await contentsOf(node, Bucket)).toEqual(LIVE);
   expect(await run('predastore snapshot schedules')).toContain('yearly');
-  expect((await cluster.shell(1, 'predastore snapshot delete 1')).text).toMatch(/locked/);
+  expect((await cluster.shell(1, 'predastore snapshot remove 1')).text).toMatch(/locked/);
 }
 
 test('a restore from a backup keeps a snapshot, its lock and a schedule', async () => {
   await cluster.s3(1, 6).send(new CreateBucketCommand({ Bucket }));
   for (const [key, body] of Object.entries(IN_SNAPSHOT)) await put(key, body);
-  await run(`predastore snapshot create --bucket ${Bucket} --lock 1d`);
+  await run(`predastore snapshot add --bucket ${Bucket} --lock 1d`);
   await put('overwritten', 'second');
   await cluster.s3(1, 6).send(new DeleteObjectCommand({ Bucket, Key: 'deleted' }));
   await run(`predastore snapshot schedule yearly --bucket ${Bucket} --every 365d --keep 2`);
@@ -80,7 +80,7 @@ test('growth to three nodes keeps them, and new snapshots can be taken', async (
   await cluster.reconfigure({ nodes: 3, dataShards: 2, parityShards: 1, s3: NO_READ_CACHE });
   await Promise.all([1, 2, 3].map((node) => cluster.restart(node)));
   await expectEverythingAt(3);
-  const [name] = /kept-snap-\d+-s3alias/.exec(await run(`predastore snapshot create --bucket ${Bucket}`));
+  const [name] = /kept-snap-\d+-s3alias/.exec(await run(`predastore snapshot add --bucket ${Bucket}`));
   await put('new', 'changed');
   expect(await contentsOf(2, name)).toEqual(LIVE);
 }, 240_000);

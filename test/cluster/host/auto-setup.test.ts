@@ -164,7 +164,7 @@ test(
     expect(existsSync(join(volume, 'config/requests.log'))).toBe(true);
 
     // It is an ordinary node: commands find it, and another machine can join.
-    const { output } = await start(volume, {}, ['token', 'create', '--json'], PREDASTORE).ended;
+    const { output } = await start(volume, {}, ['token', 'add', '--json'], PREDASTORE).ended;
     const other = await newVolume();
     const flags = ['--address', `${network}.3`, '--port', '9001', '--data-dir', other, '--no-start'];
     const joined = await start(other, {}, ['join', JSON.parse(output).token, ...flags], PREDASTORE).ended;

@@ -76,13 +76,11 @@ test.each([
   ['upgrade', { state: 'finalized', cluster_version: 6, nodes: [{ node: 1, ...RUNNING_RELEASE }] }],
   ['upgrade finalize', { cluster_version: 6, changed: false }],
   ['node', { nodes: [{ node: 1, ...RUNNING_RELEASE }] }],
-  ['repair', { nodes: [{ node: 1, repair: { sweep_lost: 0 } }] }],
-  ['scrub start', { nodes: [{ node: 1, scrub: { damaged: 0 } }] }],
-  ['orphans', { nodes: [{ node: 1, orphans: { collected: 0 } }] }],
-  ['lifecycle', { nodes: [{ node: 1, lifecycle: { expired: 0 } }] }],
+  ['tasks status repair', { nodes: [{ node: 1, repair: { sweep_lost: 0 } }] }],
+  ['tasks status orphans', { nodes: [{ node: 1, orphans: { collected: 0 } }] }],
+  ['tasks status lifecycle', { nodes: [{ node: 1, lifecycle: { expired: 0 } }] }],
   ['tasks start scrub', { nodes: [{ node: 1, scrub: { damaged: 0 } }] }],
   ['tasks status backups', { nodes: [{ node: 1, backups: { failures: 0 } }] }],
-  ['copies', { nodes: [{ node: 1, copies: { failures: 0 } }] }],
   [
     'tasks',
     {
@@ -98,7 +96,7 @@ test.each([
   ],
   ['env', { environment: { AWS_ACCESS_KEY_ID: TEST_CREDENTIALS.accessKeyId } }],
   ['env --endpoints', { endpoints: [expect.stringMatching(/^https:/)] }],
-  ['certs', { ca_file: expect.stringMatching(/ca\.pem$/) }],
+  ['dev certs', { ca_file: expect.stringMatching(/ca\.pem$/) }],
   ['nats-users', { nats_conf: expect.stringContaining('users: [') }],
   ['nats-users --nsc', { commands: expect.arrayContaining([expect.stringContaining('nsc')]) }],
 ])(
@@ -171,7 +169,7 @@ describe('put -', () => {
   );
 
   test('leaves no upload when a part is refused', async () => {
-    await json(`quota --bucket ${Bucket} --size 40M`);
+    await json(`bucket quota --bucket ${Bucket} --size 40M`);
     const { child, printed, closed } = put('large');
     child.stdin.end(bytes.subarray(0, PART + 1));
     expect((await closed)[0]).toBeGreaterThan(0);
@@ -185,26 +183,26 @@ describe('put -', () => {
 });
 
 test('changes of a key are reported as JSON', async () => {
-  const { access_key_id: id } = await json('key create');
+  const { access_key_id: id } = await json('key add');
   const { code, stdout, stderr } = await run(`key limit ${id} --read-only --json`);
   expect({ code, stderr }).toEqual({ code: 0, stderr: expect.stringContaining('To restore the earlier') });
   expect(JSON.parse(stdout)).toMatchObject({ scope: { read_only: true } });
-  expect(await json(`key revoke ${id}`)).toMatchObject({ access_key_id: id });
+  expect(await json(`key remove ${id}`)).toMatchObject({ access_key_id: id });
 }, 60_000);
 
 test.each([
   ['key show NOPE', 3],
   ['key limit NOPE --read-only', 3],
-  ['key revoke NOPE', 3],
+  ['key remove NOPE', 3],
   ['kms describe alias/nope', 3],
-  ['site remove nope', 3],
-  ['quota --bucket nope --size 1G', 3],
-  ['rate-limit --bucket nope --requests 5', 3],
+  ['replication site remove nope', 3],
+  ['bucket quota --bucket nope --size 1G', 3],
+  ['bucket rate-limit --bucket nope --requests 5', 3],
   ['du --bucket nope', 3],
   ['node drain 9', 3],
   ['key frob', 2],
-  ['key create --account 12', 2],
-  ['key create --expires 2001-01-01', 2],
+  ['key add --account 12', 2],
+  ['key add --expires 2001-01-01', 2],
 ])(
   '%s exits with %d and one line',
   async (line, code) => {
@@ -246,7 +244,7 @@ test('a node that starts fenced does not log that it is ready', async () => {
 }, 180_000);
 
 test('a stopped cluster is reported as unavailable, and its metadata can be examined', async () => {
-  expect(await json('down')).toEqual({ stopped: 1, problems: [] });
+  expect(await json('dev down')).toEqual({ stopped: 1, problems: [] });
   expect(await run('status')).toMatchObject({ code: 1, stdout: expect.stringMatching(/^Unavailable: /) });
   expect((await run('key list')).code).toBe(5);
   expect(await json('rebuild-metadata')).toMatchObject({ node: 1, applied: false, views: [{ node: 1 }] });

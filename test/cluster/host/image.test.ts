@@ -193,7 +193,7 @@ async function whenServing(name: string) {
       async () => {
         const { name, exec, log, stop } = await serve(MINIO_KEY, ['minio', 'server', '/export']);
         expect(await log()).toContain('removing this container deletes all objects');
-        await exec('predastore', 'mb', 'kept');
+        await exec('predastore', 'bucket', 'add', 'kept');
         await stop();
         await succeeds('start', name);
         expect(await exec('mc', 'ready', 'local')).toMatch(/ready$/m);
@@ -218,7 +218,7 @@ async function whenServing(name: string) {
         const flags = [...RESTRICTED, ...MINIO_KEY, keys, '-v', `${newVolume()}:/data`];
         const { exec } = await serve(flags, ['server', '/data/minio']);
         // The store is its own source.
-        await exec('predastore', 'mb', 'photos');
+        await exec('predastore', 'bucket', 'add', 'photos');
         const source = ['AWS_ACCESS_KEY_ID=first', `AWS_SECRET_ACCESS_KEY=${SECRET}`];
         expect(
           await exec('env', ...source, 'predastore', 'import', '--from', 'http://127.0.0.1:9000'),

@@ -68,7 +68,8 @@ test('a cluster that cannot be stopped through its process records is reported w
     const { port } = other.address() as AddressInfo;
     const config = join(directory, 'cluster.toml');
     await writeFile(config, oneNode(port));
-    const down = (): Promise<{ code: number; said: string }> => endOf(inDirectory(directory, 'down', config));
+    const down = (): Promise<{ code: number; said: string }> =>
+      endOf(inDirectory(directory, 'dev', 'down', config));
     expect(await down()).toMatchObject({ code: 1, said: expect.stringContaining(`sport = :${port}`) });
     await writeRecord(join(dataDirectoryOf(directory, nodeId(1)).path, 's3d.process.json'), process.pid);
     expect(await down()).toMatchObject({ code: 1, said: expect.stringContaining(`kill ${process.pid}`) });
@@ -86,7 +87,7 @@ test('an unknown flag is refused before anything is done', async () => {
   try {
     const config = join(directory, 'cluster.toml');
     await writeFile(config, oneNode(8443));
-    const { code, said } = await endOf(inDirectory(directory, 'clean', '--pretend', config));
+    const { code, said } = await endOf(inDirectory(directory, 'dev', 'clean', '--pretend', config));
     expect({ code, said }).toEqual({ code: 2, said: expect.stringContaining('Unknown option --pretend') });
   } finally {
     await rm(directory, { recursive: true });

@@ -184,7 +184,7 @@ test('a cluster is operated remotely, with its configuration and key or with an 
   expect(verbose.text).toContain(
     `The native core is ${core === 'loaded' ? '' : 'not '}loaded on nodes 1, 2, 3`,
   );
-  expect(elsewhere(['repair'], variables)).toEqual({
+  expect(elsewhere(['tasks', 'status', 'repair'], variables)).toEqual({
     code: 0,
     text: expect.stringMatching(/^node 3 {2}(last|no) sweep/m),
   });
@@ -211,7 +211,7 @@ test('`predastore top` shows the requests of every node, until it is interrupted
 }, 60_000);
 
 test('a key that an operator creates works on every node at once, within its permissions, until it is revoked', async () => {
-  const made = await cluster.predastore('key', 'create', '--bucket', 'objects', '--read-only', '--json');
+  const made = await cluster.predastore('key', 'add', '--bucket', 'objects', '--read-only', '--json');
   const { access_key_id: accessKeyId, secret_access_key: secretAccessKey } = JSON.parse(made.text);
   const ask = (node) =>
     cluster
@@ -227,7 +227,7 @@ test('a key that an operator creates works on every node at once, within its per
   const writing = await cluster.predastore('key', 'limit', accessKeyId, '--read-write');
   expect(writing).toMatchObject({ code: 0, text: expect.stringContaining('read-write in objects') });
   await put(cluster.s3(2, 1, { accessKeyId, secretAccessKey }), 'mine');
-  expect(await cluster.predastore('key', 'revoke', accessKeyId)).toMatchObject({ code: 0 });
+  expect(await cluster.predastore('key', 'remove', accessKeyId)).toMatchObject({ code: 0 });
   for (const node of [1, 2, 3]) await expect(ask(node)).rejects.toThrow(/does not exist in our records/);
 }, 60_000);
 
@@ -264,7 +264,7 @@ test('after SIGHUP a node serves the new certificate file, and its status shows 
     });
   const before = await shown();
   rmSync(join(certificates, 'server.pem'));
-  expect(await cluster.predastore('certs')).toMatchObject({ code: 0 });
+  expect(await cluster.predastore('dev', 'certs')).toMatchObject({ code: 0 });
   process.kill((await cluster.pidOf(1))!, 'SIGHUP');
   // By itself it would look ten seconds later.
   await until(async () => (await shown()).serialNumber !== before.serialNumber, 5_000);

@@ -47,7 +47,7 @@ test('an error is escaped if standard error alone is a terminal', async () => {
 }, 60_000);
 
 test("an operator's command escapes a description", async () => {
-  await machine.json('kms', 'create', '--description', 'a\u009b2J\u202eb');
+  await machine.json('kms', 'add', '--description', 'a\u009b2J\u202eb');
   expect(await onTerminal('predastore kms list')).toContain(String.raw`a\u009b2J\u202eb`);
 }, 60_000);
 

@@ -91,8 +91,11 @@ test('a disk that is ahead of the restored data directory is held until the oper
   expect((await machine.predastore('recovery', 'status')).stdout).toMatch(
     /is provisional.*disk 2 is held.*bucket\/given up/s,
   );
-  await machine.predastore('orphans', 'start');
-  await until(async () => (await machine.predastore('orphans')).stdout.includes('disk 2 is held'), WAIT_MS);
+  await machine.predastore('tasks', 'start', 'orphans');
+  await until(
+    async () => (await machine.predastore('tasks', 'status', 'orphans')).stdout.includes('disk 2 is held'),
+    WAIT_MS,
+  );
   expect((await machine.predastore('status')).stdout).toContain('bucket/given%20up');
   expect(await readFile(join(disk, 'description.json'), 'utf8')).not.toContain('given');
   expect((await machine.predastore('disk', 'drain', '2')).stderr).toContain(HOLD_REMEDY);
@@ -136,7 +139,7 @@ test('the recovery restores the shards of earlier metadata on a disk without a d
   await writeFile(join(machine.nodeDir, 'restore-metadata'), '');
   await machine.start();
   await untilHealth(({ caught_up: isCaughtUp }) => isCaughtUp);
-  await machine.json('orphans', 'start');
+  await machine.json('tasks', 'start', 'orphans');
   await followRemedy(machine, 'status', 'keeps shards of earlier metadata', recoverAsPrinted);
   expect(await keys()).toContain('foreign');
 });

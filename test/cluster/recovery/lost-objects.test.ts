@@ -37,7 +37,7 @@ test('a lost object is counted, named and discarded, also from a locked snapshot
   await cp(segmentsOf(1), join(cluster.directory, 'backup'), { recursive: true });
   await cluster.restart(1);
   await put(key);
-  await cluster.predastore('snapshot', 'create', '--bucket', Bucket, '--name', 'nightly', '--lock', '365d');
+  await cluster.predastore('snapshot', 'add', '--bucket', Bucket, '--name', 'nightly', '--lock', '365d');
   await cluster.stop(1);
   await rm(segmentsOf(1), { recursive: true });
   await cp(join(cluster.directory, 'backup'), segmentsOf(1), { recursive: true });
@@ -65,7 +65,7 @@ test('a lost object is counted, named and discarded, also from a locked snapshot
   const name = (await readdir(segmentsOf(1), { recursive: true })).sort().find((one) => one.endsWith('.seg'));
   const file = await open(join(segmentsOf(1), name), 'r+');
   await file.write('damage', 50_000).finally(() => file.close());
-  await cluster.predastore('scrub', 'start');
+  await cluster.predastore('tasks', 'start', 'scrub');
   await until(async () => (await health()).lost_objects === 1);
   expect(await cluster.predastore('lost', 'discard', '--all', '--yes')).toMatchObject({ code: 1 });
   await put('sound');

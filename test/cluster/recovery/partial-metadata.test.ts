@@ -60,7 +60,9 @@ async function flipBit(position) {
 
 test('scrubbing reports a damaged mirror, and has it written again', async () => {
   const lastPass = async () =>
-    /(?:last pass ended|no pass) (\S+).* (\d+) damaged/.exec((await machine.predastore('scrub')).stdout);
+    /(?:last pass ended|no pass) (\S+).* (\d+) damaged/.exec(
+      (await machine.predastore('tasks', 'status', 'scrub')).stdout,
+    );
   let ino;
   let position = 5_000;
   // A routine pass, or a replacement of the mirror, can remove the damage before the requested pass.
@@ -69,7 +71,7 @@ test('scrubbing reports a damaged mirror, and has it written again', async () =>
     const [, before] = await untilValue(lastPass, (pass) => pass !== null);
     ({ ino } = await stat(mirrorFile()));
     await flipBit((position += 1));
-    await machine.json('scrub', 'start');
+    await machine.json('tasks', 'start', 'scrub');
     const [, , damaged] = await untilValue(lastPass, (pass) => pass !== null && pass[1] !== before);
     return damaged === '1';
   }, 120_000);
@@ -105,8 +107,11 @@ test('a damaged mirror is completed from the shards, and the node is healthy aft
   await caughtUp();
   expect((await machine.json('status')).health.state).toBe('healthy');
   // The replaced object keeps its shard until the operator has read the report.
-  await machine.json('orphans', 'start');
-  await until(async () => (await machine.predastore('orphans')).stdout.includes('HELD'), 60_000);
+  await machine.json('tasks', 'start', 'orphans');
+  await until(
+    async () => (await machine.predastore('tasks', 'status', 'orphans')).stdout.includes('HELD'),
+    60_000,
+  );
   expect((await machine.json('status')).health.state).toBe('healthy');
 });
 

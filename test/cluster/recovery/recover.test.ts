@@ -56,7 +56,7 @@ const caughtUp = () =>
 async function makeBackup(machine: Machine) {
   const count = async () => (await machine.log()).split('metadata backup finished').length;
   const before = await count();
-  await machine.json('copies', 'start');
+  await machine.json('tasks', 'start', 'backups');
   await until(async () => (await count()) > before, 60_000);
   const copies = join(machine.directory, `copies-${before}`);
   await cp(join(machine.nodeDir, 'metadata-copies'), copies, { recursive: true });

@@ -135,7 +135,7 @@ test('the recovery of all nodes restores shards of earlier metadata', async () =
       await machine.start();
     }),
   );
-  await first.json('orphans', 'start');
+  await first.json('tasks', 'start', 'orphans');
   await followRemedy(first, 'status', 'keeps shards of earlier metadata', recoverAsPrinted(first, second));
 });
 

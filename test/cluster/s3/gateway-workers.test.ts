@@ -195,12 +195,12 @@ test('the node answers s3.admin.traffic', async () => {
 });
 
 test('a revoked key is refused at once on every connection', async () => {
-  const made = JSON.parse((await cluster.predastore('key', 'create', '--json')).text);
+  const made = JSON.parse((await cluster.predastore('key', 'add', '--json')).text);
   const s3 = cluster.s3(1, 1, { accessKeyId: made.access_key_id, secretAccessKey: made.secret_access_key });
   const read = () => s3.send(new GetObjectCommand({ Bucket, Key: 'missing' })).catch(({ name }) => name);
   const outcomes = async () => new Set(await Promise.all([read(), read(), read(), read()]));
   expect(await outcomes()).toEqual(new Set(['NoSuchKey']));
-  await cluster.predastore('key', 'revoke', made.access_key_id);
+  await cluster.predastore('key', 'remove', made.access_key_id);
   expect(await outcomes()).toEqual(new Set(['InvalidAccessKeyId']));
 }, 60_000);
 

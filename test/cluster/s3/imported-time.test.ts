@@ -21,7 +21,7 @@ describe('the time and the ETag of an object', () => {
   const write = { Bucket, Key: 'k', Body: 'v', ReplicaETag: `${'0'.repeat(32)}-2` };
 
   async function putAs(keyOptions, request) {
-    const { text } = await cluster.predastore('key', 'create', '--bucket', Bucket, ...keyOptions);
+    const { text } = await cluster.predastore('key', 'add', '--bucket', Bucket, ...keyOptions);
     const exported = [...text.matchAll(/^export (AWS_\w+_KEY\w*)='?([^'\n]*)/gm)].map((match) =>
       match.slice(1),
     );

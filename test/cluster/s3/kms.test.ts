@@ -157,7 +157,7 @@ test('a rotation keeps existing objects readable; a disabled key decrypts nothin
   expect(head.SSEKMSKeyId).toBe(key.arn);
 
   expect((await kms('enable', { key: key.arn })).state).toBe('enabled');
-  const { text } = await cluster.predastore('kms', 'delete', key.key_id, '--days', '7');
+  const { text } = await cluster.predastore('kms', 'remove', key.key_id, '--days', '7');
   expect(text).toMatch(/WILL BE DELETED at .*Erasure does not reach.*replicas at other sites/s);
   await expect(get('before')).rejects.toMatchObject({ name: 'KMS.KMSInvalidStateException' });
   await expect(kms('enable', { key: key.key_id })).rejects.toThrow('restore it first');
@@ -167,7 +167,7 @@ test('a rotation keeps existing objects readable; a disabled key decrypts nothin
 }, 60_000);
 
 const client = async (...args) => {
-  const { text } = await cluster.predastore('key', 'create', '--json', ...args);
+  const { text } = await cluster.predastore('key', 'add', '--json', ...args);
   const { access_key_id: accessKeyId, secret_access_key: secretAccessKey } = JSON.parse(text);
   return cluster.s3(1, 1, { accessKeyId, secretAccessKey });
 };
@@ -419,7 +419,7 @@ test('a caller that describes or deletes a key first learns what it encrypts', a
   for (const Key of ['a', 'a', 'b']) await put(Key, counted, cluster.s3(3));
   await put('open', { ...counted, ServerSideEncryption: 'AES256', Metadata: { about: arn } });
   await cluster.s3(1).send(new CreateMultipartUploadCommand({ ...counted, Key: 'c' }));
-  const { text } = await cluster.predastore('kms', 'delete', arn);
+  const { text } = await cluster.predastore('kms', 'remove', arn);
   expect(text.split('\n').slice(0, 3)).toEqual([
     'under this key: 2 objects of 1.3 MiB, 1 older version of 684 KiB (in buckets or snapshots), 1 open upload',
     'buckets that encrypt under it: counted',

@@ -91,7 +91,7 @@ test('commands with the file of the first nodes see the added node, and wait whi
     const line = [PREDASTORE, ...args, '--encryption-key-file', key, file];
     return spawnSync(process.execPath, line, { encoding: 'utf8' });
   };
-  expect(byOldFile('repair').stdout).toMatch(/^node 4 /m);
+  expect(byOldFile('tasks', 'status', 'repair').stdout).toMatch(/^node 4 /m);
   await cluster.pause(4);
   const { status, stdout } = byOldFile('status', '--caught-up', '--json');
   await cluster.resume(4);

@@ -276,7 +276,7 @@ async function edgeBytes() {
 }
 
 test('KMS-encrypted objects are replicated only if a rule says so, and are encrypted at the destination', async () => {
-  const { code, text } = await centre.predastore('kms', 'create', '--alias', 'copies', '--json');
+  const { code, text } = await centre.predastore('kms', 'add', '--alias', 'copies', '--json');
   expect(code).toBe(0);
   const [{ arn: ReplicaKmsKeyID }] = JSON.parse(text);
   const secret = { ServerSideEncryption: 'aws:kms' };
@@ -356,7 +356,7 @@ test('a second tenant replicates only through its own site, which is added and w
   const secretFile = join(edge.directory, 'tenant.secret');
   await writeFile(secretFile, there.key.secret_access_key, { mode: 0o600 });
   const added = await edge.predastore(
-    ...['site', 'add', 'own', '--endpoint', centre.endpoint(1), '--account', account],
+    ...['replication', 'site', 'add', 'own', '--endpoint', centre.endpoint(1), '--account', account],
     ...['--access-key-id', there.key.access_key_id, '--secret-file', secretFile],
     ...['--site-ca', join(centre.directory, 'certs', 'ca.pem')],
   );

@@ -75,7 +75,8 @@ beforeAll(async () => {
   for (const Bucket of ['usual', 'leased']) await clients[0].send(new CreateBucketCommand({ Bucket }));
   const options = ['--write-once', '*', '--full-copy', '*', '--lease-ms', '2000'];
   await until(
-    async () => (await cluster.predastore('fast-reads', '--bucket', 'leased', ...options)).code === 0,
+    async () =>
+      (await cluster.predastore('bucket', 'fast-reads', '--bucket', 'leased', ...options)).code === 0,
   );
 }, 180_000);
 

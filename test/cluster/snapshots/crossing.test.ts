@@ -245,7 +245,7 @@ test(
     await removeBucket('plain');
     await cluster.json('bucket', 'fork', 'plain', 'plain', '--snapshot', '2');
     expect(await contentOf('plain')).toEqual(damaged.plain);
-    for (const snapshot of ['1', '2']) await cluster.json('snapshot', 'delete', snapshot);
+    for (const snapshot of ['1', '2']) await cluster.json('snapshot', 'remove', snapshot);
     await removeBucket('fork');
     const { Versions } = await s3.send(new ListObjectVersionsCommand({ Bucket: 'locked' }));
     expect(Versions).toHaveLength(lockedVersions.length + 2);

@@ -50,7 +50,7 @@ async function replicateFrom(source: string): Promise<void> {
   const secretFile = join(site.cluster.directory, 'site.secret');
   await writeFile(secretFile, TEST_CREDENTIALS.secretAccessKey, { mode: 0o600 });
   const added = await site.cluster.predastore(
-    ...['site', 'add', 'self', '--endpoint', site.cluster.endpoint(1), '--site-ca', caFile()],
+    ...['replication', 'site', 'add', 'self', '--endpoint', site.cluster.endpoint(1), '--site-ca', caFile()],
     ...['--access-key-id', TEST_CREDENTIALS.accessKeyId, '--secret-file', secretFile, '--account', '*'],
   );
   expect(added).toMatchObject({ code: 0 });

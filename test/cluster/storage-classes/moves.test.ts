@@ -98,10 +98,10 @@ test(
   async () => {
     for (const [options, layout] of [
       [['--full-copy', 'locked'], '1+1 hdd'],
-      [['--remove'], '2+1 hdd'],
+      [['--clear'], '2+1 hdd'],
     ]) {
       expect(
-        await site.cluster.predastore('fast-reads', '--bucket', Bucket, ...options, '--convert'),
+        await site.cluster.predastore('bucket', 'fast-reads', '--bucket', Bucket, ...options, '--convert'),
       ).toMatchObject({
         code: 0,
       });
@@ -117,7 +117,7 @@ test(
   async () => {
     await site.defineClasses([{ ...COLD, pending: true }]);
     const rule = ['--bucket', Bucket, '--full-copy', 'locked'];
-    expect(await site.cluster.predastore('fast-reads', ...rule)).toMatchObject({ code: 0 });
+    expect(await site.cluster.predastore('bucket', 'fast-reads', ...rule)).toMatchObject({ code: 0 });
     const convert = () => site.cluster.ask(1, 'AdminConvertBucket', { bucket: Bucket });
     expect(await untilValue(convert, ({ state }) => state !== 'running', WAIT_MS)).toMatchObject({
       state: 'waiting',

@@ -74,13 +74,13 @@ test("another tenant neither sees nor changes a user's keys", async () => {
   expect(await outcome(other.deleteAccessKey({ AccessKeyId }))).toBe('NoSuchEntityException');
 });
 
-test('key list shows who created a key, and key revoke ends it with its creator', async () => {
+test('key list shows who created a key, and key remove ends it with its creator', async () => {
   const stolen = await create(TEST_CREDENTIALS);
   const created = await create(stolen);
   expect((await cluster.predastore('key', 'list')).text).toContain(
     `${created.accessKeyId}  account ${TEST_CREDENTIALS.accountId}, created by ${stolen.accessKeyId}, acts as ${TEST_CREDENTIALS.accessKeyId}`,
   );
-  const { text } = await cluster.predastore('key', 'revoke', stolen.accessKeyId);
+  const { text } = await cluster.predastore('key', 'remove', stolen.accessKeyId);
   expect(text).toContain(`${created.accessKeyId}  is revoked with its creator`);
   expect(await reads(created)).toBe('InvalidAccessKeyId');
 });
@@ -90,7 +90,7 @@ test('a trust policy cannot name a created key, which it would never match', asy
   const trusting = ({ accessKeyId }) =>
     cluster.predastore(
       'role',
-      'create',
+      'add',
       'trusting',
       '--account',
       ACCOUNT,

@@ -20,7 +20,7 @@ afterAll(() => cluster.close());
 const removals = {
   DeleteUser: ({ iam }, UserName) => iam.deleteUser({ UserName }),
   'user remove': ({ account }, name) => cluster.ask(1, 'AdminRemoveUser', { account, name }),
-  'key revoke': ({ account }, name) =>
+  'key remove': ({ account }, name) =>
     cluster.ask(1, 'AdminRevokeKey', { access_key_id: userRecordId(account, name) }),
 };
 const lists = ({ s3 }) => outcome(s3.listBuckets({}));

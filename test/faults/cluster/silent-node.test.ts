@@ -119,7 +119,7 @@ test.each(CASES)(
     const { accountId } = TEST_CREDENTIALS;
     await healthyVerdict();
     await predastore('webhook', 'add', WEBHOOK, '--url', receiver.url, '--account', '*');
-    const key = JSON.parse(await predastore('key', 'create', '--account', accountId, '--json'));
+    const key = JSON.parse(await predastore('key', 'add', '--account', accountId, '--json'));
     const accessKey = { accessKeyId: key.access_key_id, secretAccessKey: key.secret_access_key };
     const victim = await chooseVictim(role === 'the leader');
     const [next, survivor] = cluster.nodes.filter((node) => node !== victim);

@@ -101,7 +101,7 @@ async function withWrongClock(
   if (isCaughtUp) await allowEarly(lastMs);
   if (isUnattended) await leaveUnattended(context);
   await clients.do(({ dated }) => dated.add({ isClockWrong: true }));
-  if (chance.chance(0.6)) await context.type('backups', 'start');
+  if (chance.chance(0.6)) await context.type('tasks', 'start', 'backups');
   await site.time.sleep(2_000);
   await setClocks(context, hosts, 0, chance.chance(0.5));
   await site.time.sleep(RULES_RUN_MS);

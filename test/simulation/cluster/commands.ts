@@ -115,6 +115,6 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
   // The machine may be lost meanwhile, and by default the command waits longer than an episode may last.
   restart: ({ type, host }) => type('restart', '--node', String(host.id), '--timeout', '60s'),
   'start a task': needing({ weight: 0.5 }, ({ type, chance }) =>
-    type(chance.pick(['repair', 'scrub', 'orphans', 'backups']), 'start'),
+    type('tasks', 'start', chance.pick(['repair', 'scrub', 'orphans', 'backups'])),
   ),
 };

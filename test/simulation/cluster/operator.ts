@@ -130,7 +130,7 @@ export class Operator {
     const startedMs = site.time.nowMs;
     this.unscrubbed.clear();
     if (hosts.length === 0) return;
-    await site.insist('scrub', 'start');
+    await site.insist('tasks', 'start', 'scrub');
     for (const host of hosts) {
       await site.until(`${host.name} has finished its scrub`, () => host.scrubbedMs > startedMs);
       this.#events.scrubbed(host, startedMs);

@@ -36,7 +36,7 @@ export const PROCEDURES: Readonly<Record<string, Action<Promise<void> | undefine
 
 async function join(context: Context): Promise<void> {
   const { site, shape } = context;
-  const { token } = JSON.parse((await site.insist('token', 'create', '--json')).stdout);
+  const { token } = JSON.parse((await site.insist('token', 'add', '--json')).stdout);
   const [host] = await Promise.all([site.join([], token), disturb(context)]);
   await addDisks(site, host, shape);
 }

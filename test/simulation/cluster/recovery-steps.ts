@@ -139,7 +139,7 @@ export class RecoverySteps {
   async #acceptOrphans(): Promise<void> {
     const site = this.#site;
     if (!(await site.insist('tasks', 'status', 'orphans')).stdout.includes('HELD')) return;
-    this.#noteRemedy('orphans start --accept');
+    this.#noteRemedy('tasks start orphans --accept');
     await site.insist('tasks', 'start', 'orphans', '--accept');
   }
 

@@ -83,7 +83,7 @@ async function openEntrances(site: Deployment, cleanups: Cleanups) {
     await site.health();
   }
   await site.run(first, `predastore webhook add ${WEBHOOK} --url ${receiver.url} --account ${ACCOUNT}`);
-  const key = await first.json<Record<string, string>>('key', 'create', '--account', ACCOUNT);
+  const key = await first.json<Record<string, string>>('key', 'add', '--account', ACCOUNT);
   const accessKey = { accessKeyId: key['access_key_id']!, secretAccessKey: key['secret_access_key']! };
   return {
     ...{ accessKey, receiver, accountId: ACCOUNT, sharedUrl: shared.server.url },

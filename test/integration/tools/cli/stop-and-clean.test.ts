@@ -52,14 +52,17 @@ function predastore(...args: string[]) {
 
 test('without a name, down stops all five nodes, and clean then removes them', async () => {
   await startNodes(5);
-  expect(predastore('down')).toEqual({ status: 0, said: 'stopped 5 nodes\n' });
+  expect(predastore('dev', 'down')).toEqual({ status: 0, said: 'stopped 5 nodes\n' });
   expect(await runningCount()).toBe(0);
-  expect(JSON.parse(predastore('clean', '--json').said)).toEqual({
+  expect(JSON.parse(predastore('dev', 'clean', '--json').said)).toEqual({
     removed: directory,
     directories: [directory],
   });
   expect(existsSync(directory)).toBe(false);
-  expect(predastore('clean')).toEqual({ status: 0, said: expect.stringMatching(/^nothing to remove/) });
+  expect(predastore('dev', 'clean')).toEqual({
+    status: 0,
+    said: expect.stringMatching(/^nothing to remove/),
+  });
 });
 
 test.each([[[]], [['3node']]])(
@@ -67,7 +70,7 @@ test.each([[[]], [['3node']]])(
   async (name) => {
     await startNodes(5);
     await writeFile(join(directory, 'node-1.txt'), 'notes');
-    expect(predastore('clean', ...name).status).toBe(0);
+    expect(predastore('dev', 'clean', ...name).status).toBe(0);
     expect(await runningCount()).toBe(0);
     expect(await readdir(directory)).toEqual(['node-1.txt']);
   },
@@ -80,7 +83,7 @@ test.each([[[]], [['3node']]])(
     await startNodes(4);
     await rm(join(directory, 'run/node-4.json'));
     const before = await readdir(directory, { recursive: true });
-    const { status, said } = predastore('clean', ...name);
+    const { status, said } = predastore('dev', 'clean', ...name);
     expect(status).not.toBe(0);
     expect(said).toContain(`kill ${children[3]?.pid}`);
     expect(await runningCount()).toBe(4);
@@ -99,7 +102,7 @@ test.each([
   async (name, entries) => {
     for (const entry of entries) await mkdir(join(directory, entry), { recursive: true });
     const said = `nothing to remove: ${directory} is not a development cluster of yours\n`;
-    expect(predastore('clean', ...name)).toEqual({ status: 0, said });
+    expect(predastore('dev', 'clean', ...name)).toEqual({ status: 0, said });
     expect((await readdir(directory)).sort()).toEqual(entries);
   },
   60_000,
@@ -127,7 +130,7 @@ test('an empty PREDA_DIR does not select all clusters for removal', () => {
 test('down stops nodes whose key has been deleted', async () => {
   await startNodes(2);
   await rm(join(directory, 'encryption.key'));
-  expect(predastore('down')).toEqual({ status: 0, said: 'stopped 2 nodes\n' });
+  expect(predastore('dev', 'down')).toEqual({ status: 0, said: 'stopped 2 nodes\n' });
 });
 
 test('the search for clusters follows no link', async () => {

@@ -1,4 +1,4 @@
-// `predastore put|get|ls|rm|mb|rb|cp|stat` as people and scripts use them, over a real nats-server.
+// `predastore put|get|ls|rm|bucket|cp|stat` as people and scripts use them, over a real nats-server.
 
 import { execFileSync } from 'node:child_process';
 import { chmod, mkdir, mkdtemp, readFile, readdir, rm as remove, symlink, writeFile } from 'node:fs/promises';
@@ -78,7 +78,7 @@ describe('the commands on the store', () => {
   test('make a bucket, store, show, fetch, copy, list and remove', async () => {
     const file = join(folder, 'cat.txt');
     await writeFile(file, 'meow');
-    expect(await run('mb', ['films'])).toMatchObject({ code: 0, out: 'films: created\n' });
+    expect(await run('bucket', ['add', 'films'])).toMatchObject({ code: 0, out: 'films: created\n' });
     expect(await run('put', [file, 'photos/2026/'])).toMatchObject({ code: 0 });
     expect((await run('stat', ['photos/2026/cat.txt'])).out).toMatch(/ContentLength +4\n/);
     expect((await run('get', ['photos/2026/cat.txt', '-'])).out).toBe('meow');
@@ -89,8 +89,10 @@ describe('the commands on the store', () => {
     expect((await run('ls', ['-l', 'photos'])).out).toContain('4 B  a b+c.txt');
     expect((await run('ls', [])).out).toBe('films\nphotos\n');
     expect((await run('rm', ['photos/a b+c.txt'])).code).toBe(0);
-    expect((await run('rb', ['films'])).out).toBe('films: removed\n');
-    expect((await run('rb', ['--force', 'photos'])).out).toBe('photos: removed, with 1 object\n');
+    expect((await run('bucket', ['remove', 'films'])).out).toBe('films: removed\n');
+    expect((await run('bucket', ['remove', '--force', 'photos'])).out).toBe(
+      'photos: removed, with 1 object\n',
+    );
     expect((await run('ls', [])).out).toBe('');
   });
 
@@ -134,11 +136,13 @@ describe('the commands on the store', () => {
     );
     expect(current.every((line) => line.includes(' deleted '))).toBe(true);
     expect((await run('rm', ['-r', '--versions', 'photos/old/'])).out).toContain('0 versions');
-    expect((await run('rb', ['--force', 'photos'])).out).toMatch(/^photos: removed, with 5 objects\n$/);
+    expect((await run('bucket', ['remove', '--force', 'photos'])).out).toMatch(
+      /^photos: removed, with 5 objects\n$/,
+    );
   });
 
   test.each([
-    ['rb', ['--force', 'locked']],
+    ['bucket', ['remove', '--force', 'locked']],
     ['rm', ['-r', '--versions', 'locked']],
   ])(
     '%s uncovers no version that a lock keeps, also at the end of a page',

@@ -90,7 +90,7 @@ export const DISK_CASES: Readonly<Record<string, Case>> = {
     await stop(context);
     await withFileFaults(context, START_FAULTS, async () => {
       await start(context);
-      for (const task of ['scrub', 'backups']) await context.type(task, 'start');
+      for (const task of ['scrub', 'backups']) await context.type('tasks', 'start', task);
       await context.site.time.sleep(1_000);
     });
   },

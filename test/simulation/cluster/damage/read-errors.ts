@@ -140,7 +140,7 @@ async function changeAfterBackup(context: Context): Promise<Key> {
   );
   const key = { accessKeyId: added.access_key_id, secretAccessKey: added.secret_access_key };
   if ((await hostsThatAccept(context, key)).length === 0) throw new Violation('no node accepts a new key');
-  await site.insist('backups', 'start');
+  await site.insist('tasks', 'start', 'backups');
   await site.time.sleep(BACKED_UP_MS);
   await site.insist('key', 'remove', key.accessKeyId);
   await send(context, 25, 'copies', 'appends and renames', 'versions', 'new objects');
@@ -172,7 +172,7 @@ async function strike(context: Context, hosts: readonly Host[], fail: Failure): 
     await clients.do((workload) => workload.work(10));
     for (const host of hosts) fail({ ...context, host });
     // A scrub reads the whole view.
-    if (chance.chance(0.5)) await context.type('scrub', 'start');
+    if (chance.chance(0.5)) await context.type('tasks', 'start', 'scrub');
   }
   await clients.do((workload) => workload.work(15));
 }

@@ -15,7 +15,7 @@ export const SMALL_FILE_CASES: Readonly<Record<string, Case>> = {
   'notes, labels, backups and copies of keys are corrupt': async (context) => {
     const { site, host } = context;
     await site.insist('kms', 'add', '--account', ACCOUNTS[0]);
-    await site.insist('backups', 'start');
+    await site.insist('tasks', 'start', 'backups');
     await site.time.sleep(2_000);
     await stop(context);
     for (const directory of [DATA_DIRECTORY, ...host.disks])
@@ -67,7 +67,7 @@ export const SMALL_FILE_CASES: Readonly<Record<string, Case>> = {
   },
   'the metadata is lost, and its backups are corrupt': async (context) => {
     const { site, host, operator } = context;
-    await site.insist('backups', 'start');
+    await site.insist('tasks', 'start', 'backups');
     await context.untilQuiet();
     await stop(context);
     for (const name of ['view', 'nats']) loseWhileOff(context, `${host.nodeDirectory}/${name}`);

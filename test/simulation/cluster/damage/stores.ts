@@ -75,7 +75,7 @@ export const STORE_CASES: Readonly<Record<string, Case>> = {
     checks.noteDamage(host.machine, 'lost');
     await site.time.sleep(NOTICED_MS);
     corruptSegments(context, store!, SEGMENT);
-    await site.insist('scrub', 'start');
+    await site.insist('tasks', 'start', 'scrub');
     await site.time.sleep(NOTICED_MS);
     const { objects } = JSON.parse((await site.run(host, 'lost', 'list', '--json')).stdout);
     if (objects.some(({ state }) => state !== 'unavailable'))

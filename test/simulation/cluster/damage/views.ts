@@ -56,7 +56,7 @@ export const VIEW_CASES: Readonly<Record<string, Case>> = {
     flip(sender, viewOf(sender), context.site.hosts.length > 2 ? groups : groups.slice(0, 1));
     damage(context, ['notes'], 'values', 1);
     await context.site.statuses();
-    await context.type('backups', 'start');
+    await context.type('tasks', 'start', 'backups');
     await context.site.time.sleep(5_000);
     await requireHealing(context);
     await requireHealing(peerOf(context));
@@ -109,7 +109,7 @@ export const ONLY_VIEW_CASES: Readonly<Record<string, Case>> = {
     await site.time.sleep(MIRRORED_MS);
     damage(context, OBJECT_TABLES, chance.pick(['values', 'records']), 1);
     await context.type('lost', 'list');
-    for (const task of ['backups', 'repair', 'scrub']) await context.type(task, 'start');
+    for (const task of ['backups', 'repair', 'scrub']) await context.type('tasks', 'start', task);
     await site.time.sleep(MIRRORED_MS);
     await stop(context);
     // A start writes the mirror again, which must not spread the damage.
@@ -165,7 +165,7 @@ async function damageUnderLoad(context: Context, part: TablePart): Promise<void>
     const mixes = chance.shuffled(['snapshots', 'uploads', 'reads'] as const);
     await Promise.all([
       send(context, 25, ...mixes),
-      context.type(chance.pick(['backups', 'repair']), 'start'),
+      context.type('tasks', 'start', chance.pick(['backups', 'repair'])),
     ]);
     if (chance.chance(0.3)) OUTAGES['the shard port is blocked']!(context);
     await site.time.sleep(5_000);

@@ -81,7 +81,7 @@ test.each(PATHS)('the rules of %s name only its options and arguments', (path) =
 
 test.each([
   ['key remove ID --bucket logs', 'does not take --bucket, which is an option of add and limit'],
-  ['key revoke ID --expires 7d', 'does not take --expires'],
+  ['key remove ID --expires 7d', 'does not take --expires'],
   ['key limit ID --read-only --secret-file new', 'does not take --secret-file'],
   ['key show ID --keep-created', 'does not take --keep-created'],
   ['kms remove KEY --alias old', 'does not take --alias'],

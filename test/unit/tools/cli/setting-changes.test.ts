@@ -49,7 +49,7 @@ test('a command that adds named entries and changes their settings also has show
 test.each([
   'bucket quota photos 3node',
   'bucket quota --bucket photos 3node',
-  'bucket rate-limit 3node --account acme --lift',
+  'bucket rate-limit 3node --account acme --clear',
   'bucket fast-reads --cluster 3node',
 ])('%s selects the cluster', (line) => {
   expect(parseCommand(COMMANDS, line.split(' ')).cluster).toBe('3node');
