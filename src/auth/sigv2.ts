@@ -50,8 +50,9 @@ const NO_RESOURCE: ReadonlySet<string> = new Set([
   ...['max-parts', 'part-number-marker', 'max-buckets', 'bucket-region', 'metadata'],
 ]);
 
-/** The parameters allowed with a `response-…` override: those that select the bytes to read. */
-const READ_WITH_OVERRIDES: ReadonlySet<string> = new Set(['versionId', 'partNumber']);
+/** It is signed before the overrides, so none of their values can pass for it. */
+const READ_WITH_OVERRIDES = 'partNumber';
+const VERSION_IN_VALUE = '&versionId=';
 
 /** Reads the claim; `undefined` where there is none that `use` allows. */
 export function versionTwoClaimOf(
@@ -238,14 +239,18 @@ function isOfResource(lower: string): boolean {
 
 /**
  * Values are signed decoded, so an override whose value contains `&tagging` has the same signature as one
- * next to `?tagging`. A file name that a third party chose must not turn into another operation.
+ * next to `?tagging`. A file name that a third party chose must not turn into another operation or version,
+ * and a signed version must not turn into a part of the file name.
  */
 function refuseAmbiguous(named: readonly Parameter[]): void {
   const isOverride = ({ name }: Parameter): boolean => name.startsWith('response-');
   if (!named.some(isOverride)) return;
-  const other = named.find((parameter) => !isOverride(parameter) && !READ_WITH_OVERRIDES.has(parameter.name));
+  const hidesVersion = named.some(({ value = '' }) => value.includes(VERSION_IN_VALUE));
+  const other = hidesVersion
+    ? 'versionId'
+    : named.find((one) => !isOverride(one) && one.name !== READ_WITH_OVERRIDES)?.name;
   if (other === undefined) return;
   throw invalidRequest(
-    `With this signature the headers of a reply cannot be overridden together with ?${other.name}.`,
+    `With this signature the headers of a reply cannot be overridden together with ?${other}. Sign the request with Signature V4.`,
   );
 }

@@ -99,9 +99,9 @@ describe('a presigned URL of version 2', () => {
   test('covers overrides by their decoded values, sub-resources, moved headers and a session token', async () => {
     const disposition = 'attachment; filename="a+b é"';
     const target = presigned(
-      `/b/k?response-content-disposition=${encodeURIComponent(disposition)}&versionId=v`,
+      `/b/k?response-content-disposition=${encodeURIComponent(disposition)}&partNumber=1`,
       {
-        resource: `/b/k?response-content-disposition=${disposition}&versionId=v`,
+        resource: `/b/k?partNumber=1&response-content-disposition=${disposition}`,
       },
     );
     expect((await authenticate({ target })).kind).toBe('signed');
@@ -119,6 +119,14 @@ describe('a presigned URL of version 2', () => {
       resource: '/b/k',
     });
     await expect(authenticate({ target: token })).rejects.toMatchObject({ code: 'InvalidToken' });
+  });
+
+  test('cannot gain or lose a version through the file name', async () => {
+    const resource = '/b/k?response-content-disposition=r&versionId=v';
+    for (const query of ['r&versionId=v', 'r%26versionId%3Dv']) {
+      const target = presigned(`/b/k?response-content-disposition=${query}`, { resource });
+      await expect(authenticate({ target })).rejects.toMatchObject({ code: 'InvalidRequest' });
+    }
   });
 
   test('covers text that ends in a byte which Unicode treats as a space', async () => {
