@@ -20,6 +20,7 @@ import { SocketStore } from '../../base/platform/socket-store.ts';
 import { supervise } from '../../base/platform/task.ts';
 import { RecentLines } from '../../base/platform/recent-lines.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
+import { refuseExposedPublishedKey } from '../../contracts/config/published-key.ts';
 import type { ResolvedSettings } from './s3d-settings.ts';
 import { EXIT } from './command.ts';
 import { isSystemdService } from '../../base/platform/journal.ts';
@@ -65,6 +66,7 @@ function whenMachineIsReady(early: EarlyLog): Promise<ResolvedSettings> {
   const isSupervised = process.pid === 1 || isSystemdService();
   const attempt = async (): Promise<ResolvedSettings> => {
     const command = early.resolve();
+    refuseExposedPublishedKey(command.settings.config);
     await requireLateResources(command.settings, { isSupervised });
     return { ...command, notices: [...command.notices, ...emptyDirectoryNotices(command.settings)] };
   };
