@@ -47,6 +47,7 @@ build: compile ## compile to dist/ and make bin/s3d and bin/predastore
 	./scripts/build/make-launchers.sh
 
 dev: build ## run a cluster (CLUSTER=3node) until Ctrl-C
+	@node dist/scripts/fetch-nats-server.js --for-dev
 	@exec ./bin/predastore dev $(CLUSTER)
 
 test-servers: build

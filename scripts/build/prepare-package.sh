@@ -12,9 +12,10 @@ if [ ! -e "$tsc" ]; then
   exit 0
 fi
 ./scripts/build/compile.sh
-# A package that others install carries the native core where cargo is. A clone waits for `make build`.
+# A package that others install carries the native core where cargo is, and nats-server where Go is. A clone waits for `make build`.
 if [ "${npm_command:-}" = pack ] || [ -n "${_PACOTE_NO_PREPARE_:-}" ]; then # npm sets the second while it prepares a package from git
   node dist/scripts/build/build-native.js
+  node dist/scripts/fetch-nats-server.js --for-npm >&2
 else
   node dist/scripts/build/build-native.js --cached
 fi

@@ -8,11 +8,15 @@ import { filesIn, write } from './tools.ts';
 
 const LICENCE_FILE = /^(licen[cs]e|copying|notice)/i;
 
+export function natsServerLicences(): string {
+  return `${readFileSync('scripts/package/nats-server-licences.txt', 'utf8')}\n${mitTerms()}`;
+}
+
 export function writeLicences(tree: string, node: string, architecture: Architecture): void {
   const bundled = filesIn(join(tree, 'dist')).filter((name) => name.endsWith('.LICENSE'));
   const files = {
     'node.txt': nodeLicence(node),
-    'nats-server.txt': `${readFileSync('scripts/package/nats-server-licences.txt', 'utf8')}\n${mitTerms()}`,
+    'nats-server.txt': natsServerLicences(),
     'npm-packages.txt': [
       ...productionPackages(tree).map((one) => licenceOf(one, join(tree, one.directory))),
       ...bundled.map((name) => readFileSync(join(tree, 'dist', name), 'utf8')),

@@ -11,8 +11,8 @@ export interface Contents {
   /** The version of the standard library in the native core, if the file has one. */
   readonly rust?: string;
   readonly node?: { readonly version: string; readonly sha256: string };
-  /** `buildInfo` is the output of `go version -m`. */
-  readonly natsServer?: { readonly buildInfo: string; readonly sha256: string };
+  /** `buildInfo` is the output of `go version -m`. A file with several builds has no `sha256`. */
+  readonly natsServer?: { readonly buildInfo: string; readonly sha256?: string };
   readonly debianPackages?: readonly DebianPackage[];
 }
 
@@ -84,7 +84,11 @@ function goEntries({ buildInfo, sha256 }: NonNullable<Contents['natsServer']>): 
   const [, go] = /: go([\d.]+)/.exec(buildInfo) ?? [];
   if (server === undefined || go === undefined) throw new Error('nats-server does not record its Go modules');
   return [
-    { ...server, type: 'application', hashes: [{ alg: 'SHA-256', content: sha256 }] },
+    {
+      ...server,
+      type: 'application',
+      ...(sha256 !== undefined && { hashes: [{ alg: 'SHA-256', content: sha256 }] }),
+    },
     entryOf('golang', { name: 'stdlib', version: go }),
     ...modules('dep'),
   ];

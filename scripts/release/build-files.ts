@@ -16,7 +16,7 @@ import { packDirectory, run, runScript, sha256Of, writeJson } from '../package/t
 import { projectAddress } from './address.ts';
 import { billOfMaterials, type Contents } from './bill-of-materials.ts';
 import { buildClientPackage } from './client-package.ts';
-import { pinnedPrograms } from './inputs.ts';
+import { pinnedNatsServer, pinnedPrograms } from './inputs.ts';
 import { buildNpmPackage } from './npm-package.ts';
 
 interface Plan {
@@ -83,7 +83,10 @@ await runScript('pack', (work) => {
     throw new Error('--inputs and --out are required');
   const plan = { inputs: values.inputs, isFast: values.fast, work, out: resolve(values.out) };
   buildChart(plan);
-  writeBill(buildNpmPackage(join(work, 'npm'), plan.out), {
+  const serverFor = (architecture: Architecture): string => pinnedNatsServer(architecture, plan.inputs);
+  const servers = Object.fromEntries(ARCHITECTURES.map((one) => [one, serverFor(one)]));
+  writeBill(buildNpmPackage(join(work, 'npm'), plan.out, servers), {
+    natsServer: { buildInfo: run('go', ['version', '-m', serverFor('x64')]) },
     npmPackages: [...productionPackages(), ...bundledPackages()],
     crates: ARCHITECTURES.flatMap((architecture) => crates(architecture)),
     rust: rustVersion(),

@@ -1,26 +1,31 @@
-// Finds a nats-server binary. The search order is $NATS_SERVER_BIN, PATH, the cache directory, and a download
-// (nats-download.ts).
+// Finds a nats-server binary: the one in $NATS_SERVER_BIN, or else the newest of the one that the package
+// includes, the one on PATH and those in the cache directory, or else a download (nats-download.ts).
 //
-// The tarball and the .deb include a server and never download one. A server on PATH or in the cache replaces
-// the included one only if it is newer, so that installing a package does not downgrade a store's server.
+// The newest one wins so that installing a package does not downgrade a store's server, and an old server of
+// the system does not replace the supplied one.
 
 import { execFile } from 'node:child_process';
 import { readdir } from 'node:fs/promises';
 import { isAbsolute, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 
-import { compareVersions, isSuitableServer, SUPPLIED_SERVER } from '../../net/bus/server-version.ts';
+import { compareVersions, isSuitableServer } from '../../net/bus/server-version.ts';
 import { PROJECT_DIRECTORY } from '../../base/platform/version.ts';
 import { downloadNatsServer, type DownloadOptions } from './nats-download.ts';
 import { unsuitable, programVersionOf } from './server-program.ts';
 
-const INCLUDED_SERVER = join(PROJECT_DIRECTORY, 'libexec', 'nats-server');
+/** The npm package serves several architectures, and has a server with the name of each in this directory. */
+export const NPM_SERVERS_DIRECTORY = 'dist/nats-server';
+const INCLUDED_SERVERS = [
+  join(PROJECT_DIRECTORY, 'libexec', 'nats-server'),
+  join(PROJECT_DIRECTORY, NPM_SERVERS_DIRECTORY, process.arch),
+];
 
 export interface NatsBinaryOptions extends DownloadOptions {
   /** The value of $NATS_SERVER_BIN, when set: used as it is, or refused. */
   readonly environmentPath?: string | undefined;
-  /** The server that was installed with Predastore. Default: `libexec/nats-server` of the package. */
-  readonly includedPath?: string;
+  /** The servers that were installed with Predastore. Default: those of the tarball and the npm package. */
+  readonly includedPaths?: readonly string[];
 }
 
 interface Server {
@@ -33,13 +38,23 @@ export async function ensureNatsServer(options: NatsBinaryOptions): Promise<stri
   const named = options.environmentPath;
   if (named !== undefined && named !== '') return requireSuitable(named);
   const cacheDirectory = resolve(options.cacheDirectory);
-  const included = await suitableAt(options.includedPath ?? INCLUDED_SERVER);
-  const found = (await findOnPath()) ?? (await findInCache(cacheDirectory));
-  if (found === undefined)
-    return included?.path ?? downloadNatsServer({ cacheDirectory, logger: options.logger });
-  return included !== undefined && compareVersions(included.version, found.version) >= 0
-    ? included.path
-    : found.path;
+  const found = await newestServer(cacheDirectory, options.includedPaths);
+  return found?.path ?? downloadNatsServer({ cacheDirectory, logger: options.logger });
+}
+
+/** Of equal versions, it prefers an included server, and then the one on PATH. */
+export async function newestServer(
+  cacheDirectory: string,
+  includedPaths: readonly string[] = INCLUDED_SERVERS,
+): Promise<Server | undefined> {
+  const found = await Promise.all([
+    ...includedPaths.map(suitableAt),
+    findOnPath(),
+    findInCache(cacheDirectory),
+  ]);
+  return found
+    .filter((server) => server !== undefined)
+    .sort((a, b) => compareVersions(b.version, a.version))[0];
 }
 
 /** An old server is not even started, because it cannot be trusted with the store of a newer one. */
@@ -64,11 +79,10 @@ async function findOnPath(): Promise<Server | undefined> {
   return isAbsolute(path) ? { path, version: server.version } : undefined;
 }
 
-/** Prefers the pinned version, and then any other cached version, in descending order of name. */
 async function findInCache(cacheDirectory: string): Promise<Server | undefined> {
   const directory = join(cacheDirectory, 'nats-server');
   const versions = await readdir(directory).catch(() => []);
-  for (const version of [SUPPLIED_SERVER, ...versions.sort().reverse()]) {
+  for (const version of versions.sort(compareVersions).reverse()) {
     const server = await suitableAt(join(directory, version, 'nats-server'));
     if (server !== undefined) return server;
   }

@@ -3,7 +3,7 @@
 
 import { execFile, type ExecFileException } from 'node:child_process';
 import { promisify } from 'node:util';
-import { OLDEST_SERVER, serverVersionIn } from '../../net/bus/server-version.ts';
+import { serverVersionIn, SUPPLIED_SERVER } from '../../net/bus/server-version.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 
 /** Changes of the members, and the node's stop, wait for these runs. A frozen program ignores SIGTERM. */
@@ -53,6 +53,6 @@ export async function requireAcceptedFile(
 }
 
 export function unsuitable(reason: string, cause?: unknown): PredastoreError {
-  const advice = `install nats-server ${OLDEST_SERVER} or newer and put it on PATH or name it in NATS_SERVER_BIN`;
+  const advice = `install nats-server ${SUPPLIED_SERVER} or newer and put it on PATH or name it in NATS_SERVER_BIN`;
   return new PredastoreError('server-unsuitable', `${reason}; ${advice}`, cause);
 }

@@ -7,13 +7,12 @@ import { PredastoreError } from '../../base/core/errors.ts';
  * two.
  */
 const OLDEST = { major: 2, minor: 14 } as const;
-/** Older versions may delete a stream if one of its files fails to open once. */
-const OLDEST_RECOMMENDED = '2.15.3';
-/** The version that the packages and images include. */
+/**
+ * The version that the packages and images include. Older ones may lose a stream after a crash, or if one of
+ * its files fails to open once.
+ */
 export const SUPPLIED_SERVER = '2.15.4';
 const VERSION = /(\d+)\.(\d+)\.(\d+)/;
-
-export const OLDEST_SERVER = `${OLDEST.major}.${OLDEST.minor}`;
 
 /** The first version number in a text, such as `nats-server: v2.15.1`. */
 export function serverVersionIn(text: string): string | undefined {
@@ -32,7 +31,7 @@ export function compareVersions(a: string, b: string): number {
 
 /** The version to which a server should be upgraded; undefined if it needs no upgrade, or is unknown. */
 export function recommendedAfter(version: string): string | undefined {
-  return compareVersions(serverVersionIn(version) ?? SUPPLIED_SERVER, OLDEST_RECOMMENDED) < 0
+  return compareVersions(serverVersionIn(version) ?? SUPPLIED_SERVER, SUPPLIED_SERVER) < 0
     ? SUPPLIED_SERVER
     : undefined;
 }
@@ -42,6 +41,6 @@ export function requireSuitableServer(version: string): void {
   if (isSuitableServer(version)) return;
   throw new PredastoreError(
     'server-unsuitable',
-    `nats-server ${version} is too old: it can lose what it has acknowledged. Run ${OLDEST_SERVER} or later`,
+    `nats-server ${version} is too old: it can lose what it has acknowledged. Run ${SUPPLIED_SERVER} or later`,
   );
 }

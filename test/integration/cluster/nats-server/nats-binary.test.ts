@@ -21,7 +21,7 @@ async function answerIn(environment, options = {}) {
   const program = `
     import { ensureNatsServer } from '${MODULES}src/cluster/nats-server/nats-binary.ts';
     import { silentLogger } from '${MODULES}src/base/platform/log.ts';
-    await ensureNatsServer({ cacheDirectory: '${folder}', logger: silentLogger, ...${JSON.stringify(options)} })
+    await ensureNatsServer({ cacheDirectory: '${folder}', logger: silentLogger, includedPaths: [], ...${JSON.stringify(options)} })
       .then(console.log, (error) => console.log(error.code, error.message));`;
   const args = [
     '--import',
@@ -37,7 +37,7 @@ async function answerIn(environment, options = {}) {
 
 test('without nats-server and apt, one line says what to install', async () => {
   expect(await answerIn({ PATH: folder })).toMatch(
-    /^server-unsuitable no nats-server here, and this system has no apt-get .*; install nats-server 2\.\d+ or newer and .*\n$/,
+    /^server-unsuitable no nats-server here, and this system has no apt-get .*; install nats-server 2\.\d+\.\d+ or newer and .*\n$/,
   );
 });
 
@@ -51,8 +51,18 @@ test.each([
     writeFile(join(folder, name), `#!/bin/sh\necho nats-server: v${version}\n`, { mode: 0o755 });
   await program('included', '2.15.2');
   if (onPath !== undefined) await program('nats-server', onPath);
-  const answer = await answerIn({ PATH: folder }, { includedPath: join(folder, 'included') });
+  const answer = await answerIn({ PATH: folder }, { includedPaths: [join(folder, 'included')] });
   expect(answer).toBe(`${join(folder, expected)}\n`);
+});
+
+test('the newest server of the cache replaces an older one on PATH', async () => {
+  const versions = { 'bin/nats-server': '2.15.1' };
+  for (const version of ['2.15.4', '2.15.10']) versions[`nats-server/${version}/nats-server`] = version;
+  for (const [name, version] of Object.entries(versions)) {
+    await mkdir(join(folder, name, '..'), { recursive: true });
+    await writeFile(join(folder, name), `#!/bin/sh\necho nats-server: v${version}\n`, { mode: 0o755 });
+  }
+  expect(await answerIn({ PATH: join(folder, 'bin') })).toBe(`${folder}/nats-server/2.15.10/nats-server\n`);
 });
 
 (existsSync(APT) ? test : test.skip)(

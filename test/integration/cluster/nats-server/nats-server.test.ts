@@ -49,7 +49,7 @@ describe('finding the binary', () => {
       logger: silentLogger,
     });
     await expect(asked).rejects.toMatchObject({ code: 'server-unsuitable' });
-    await expect(asked).rejects.toThrow(/install nats-server 2\.14 or newer/);
+    await expect(asked).rejects.toThrow(/install nats-server 2\.\d+\.\d+ or newer/);
   });
 
   test('a named binary that is too old is refused before it is started', async () => {

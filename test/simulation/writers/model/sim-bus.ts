@@ -57,7 +57,7 @@ export class SimBus {
     const client: Client = { process, home, hears: new Map(), batches: new Map(), sentMs: 0, heardMs: 0 };
     this.#clients.add(client);
     const nats = {
-      info: { server_name: home.name, version: '2.15.3', max_payload: 1024 * 1024 },
+      info: { server_name: home.name, version: '2.15.4', max_payload: 1024 * 1024 },
       options: {},
       features: { get: () => ({ ok: true, min: '2.14.0' }) },
       closed: never,

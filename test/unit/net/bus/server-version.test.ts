@@ -21,18 +21,20 @@ test.each([
 });
 
 test('a server that is too old is refused with the version to run', () => {
-  expect(() => requireSuitableServer('2.12.1')).toThrow(/2\.12\.1 is too old.*Run 2\.14 or later/);
+  expect(() => requireSuitableServer('2.12.1')).toThrow(
+    new RegExp(`2.12.1 is too old.*Run ${SUPPLIED_SERVER} or later`),
+  );
   expect(() => requireSuitableServer('2.14.5')).not.toThrow();
 });
 
-test.each(['2.14.10', '2.15.1', '2.15.2'])(
+test.each(['2.14.10', '2.15.1', '2.15.3'])(
   '%s gets the advice to upgrade to the supplied server',
   (version) => {
     expect(recommendedAfter(version)).toBe(SUPPLIED_SERVER);
   },
 );
 
-test.each(['2.15.3', SUPPLIED_SERVER, '2.15.10', '2.99.0', ''])('%j gets no such advice', (version) => {
+test.each([SUPPLIED_SERVER, '2.15.10', '2.99.0', ''])('%j gets no such advice', (version) => {
   expect(recommendedAfter(version)).toBeUndefined();
 });
 
