@@ -56,6 +56,8 @@ ENV PREDASTORE_AUTO_SETUP=1 \
     PREDASTORE_CONFIG=/etc/predastore/cluster.toml \
     PREDASTORE_ENCRYPTION_KEY_FILE=/etc/predastore/encryption.key \
     PREDASTORE_BASE_PATH=/var/lib/predastore
+# The second one is for MinIO's command. A container without a named volume gets anonymous ones.
+VOLUME /var/lib/predastore /data
 WORKDIR /var/lib/predastore
 # A number, so that Kubernetes can verify runAsNonRoot.
 USER 1000:1000

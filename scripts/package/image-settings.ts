@@ -14,6 +14,7 @@ export interface ImageSettings {
   readonly User?: string;
   readonly WorkingDir?: string;
   readonly ExposedPorts?: object;
+  readonly Volumes?: object;
   readonly Entrypoint?: readonly string[];
   readonly Healthcheck?: object;
 }
@@ -34,7 +35,7 @@ export function imageSettingsOf(dockerfile: string, base = EMPTY): ImageSettings
   return settings;
 }
 
-function changeOf(line: string, { Env, ExposedPorts }: ImageSettings): Partial<ImageSettings> {
+function changeOf(line: string, { Env, ExposedPorts, Volumes }: ImageSettings): Partial<ImageSettings> {
   const [instruction, ...words] = line.split(/\s+/);
   const text = words.join(' ');
   if (instruction === 'ENTRYPOINT') return { Entrypoint: commandOf(line) };
@@ -44,6 +45,8 @@ function changeOf(line: string, { Env, ExposedPorts }: ImageSettings): Partial<I
   if (instruction === 'USER') return { User: text };
   if (instruction === 'WORKDIR' && text.startsWith('/')) return { WorkingDir: text };
   if (instruction === 'ENV' && words.every((word) => word.includes('='))) return { Env: [...Env, ...words] };
+  if (instruction === 'VOLUME')
+    return { Volumes: { ...Volumes, ...Object.fromEntries(words.map((path) => [path, {}])) } };
   if (instruction !== 'EXPOSE') throw unsupported(line);
   const ports = words.map((port) => [port.includes('/') ? port : `${port}/tcp`, {}] as const);
   return { ExposedPorts: { ...ExposedPorts, ...Object.fromEntries(ports) } };

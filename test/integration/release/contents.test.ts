@@ -86,6 +86,7 @@ test('the images get the settings of their Dockerfiles, and no instruction is ig
     User: '1000:1000',
     ExposedPorts: { '8443/tcp': {}, '9991/udp': {} },
     Healthcheck: { Test: ['CMD', 's3d', 'ready'], Interval: 10e9, StartPeriod: 3600e9 },
+    Volumes: { '/var/lib/predastore': {}, '/data': {} },
     Entrypoint: ['s3d'],
   });
   const asRoot = imageSettingsOf(readFileSync('scripts/package/root.Dockerfile', 'utf8'), main);

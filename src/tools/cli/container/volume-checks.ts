@@ -12,7 +12,10 @@ import { misuse } from '../command.ts';
 import { MINIO_VOLUME, type Volume } from './volume-location.ts';
 
 const MINIO_METADATA = '.minio.sys';
-const MOUNT_POINT_COLUMN = 4;
+/** The directory that Docker, Podman or containerd mounts for a volume which only the image has declared. */
+const ANONYMOUS_VOLUME = /\/[0-9a-f]{64}\/_data$|\/volumes\/[0-9a-f]{64}$/;
+/** The mount point follows it. */
+const MOUNT_SOURCE_COLUMN = 3;
 const ROOT_IMAGE = "the image predastore-root, which runs as root like MinIO's";
 
 /**
@@ -31,7 +34,9 @@ export async function checkVolume(volume: Volume, buckets: readonly string[]): P
   );
   if (!hasBegun) await requireEmpty(volume, buckets);
   if (!isInContainer) return [];
-  return [`no volume is mounted at ${path}, so removing this container deletes all objects. Mount one there`];
+  return [
+    `no volume is mounted at ${path}, or only an anonymous one, so the objects may be lost with this container. Mount one there`,
+  ];
 }
 
 /** Replaces the error of a write to a full volume. */
@@ -92,7 +97,15 @@ export async function unmountedDisks(volume: string, disks: readonly string[]): 
 /** Undefined where they cannot be known. */
 export async function mountPoints(): Promise<readonly string[] | undefined> {
   const mounts = await ifExists(readFile('/proc/self/mountinfo', 'utf8'));
-  return mounts?.split('\n').flatMap((line) => line.split(' ')[MOUNT_POINT_COLUMN] ?? []);
+  return mounts === undefined ? undefined : chosenMountsIn(mounts);
+}
+
+/** Leaves out anonymous volumes, because a new container does not find them again. */
+function chosenMountsIn(mountInfo: string): readonly string[] {
+  return mountInfo.split('\n').flatMap((line) => {
+    const [source = '', point] = line.split(' ').slice(MOUNT_SOURCE_COLUMN);
+    return ANONYMOUS_VOLUME.test(source) ? [] : (point ?? []);
+  });
 }
 
 /** Whether the path is on another mount than the root. True where that cannot be known. */
