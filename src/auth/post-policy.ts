@@ -37,11 +37,11 @@ const IGNORED_PREFIX = 'x-ignore-';
 /** Reads the `policy` field of a form. With `isLenient`, it accepts what MinIO accepts. */
 export function parsePostPolicy(base64: string, isLenient = false): PostPolicy {
   if (!BASE64.test(base64)) throw invalid('invalid Base64 encoding.');
-  const decoded = decodeText(Buffer.from(base64, 'base64'));
-  if (decoded.kind === 'foreign') throw invalid(`The policy is ${decoded.encoding}: write it in UTF-8.`);
-  const document = jsonOf(decoded.text);
+  const text = decodeText(Buffer.from(base64, 'base64'));
+  if (text === undefined) throw invalid('The policy is not UTF-8 text.');
+  const document = jsonOf(text);
   if (!isObject(document)) throw invalid('Invalid JSON.');
-  const repeated = repeatedNameIn(decoded.text);
+  const repeated = repeatedNameIn(text);
   if (repeated !== undefined) throw invalid(`The name ${repeated} occurs twice in one object.`);
   const { expiration, conditions, ...others } = document;
   const [unexpected] = Object.keys(others);

@@ -1,58 +1,20 @@
 // Text encoding helpers: strict UTF-8 decoding, byte strings (latin1) and percent-encoding.
 //
-// Files and documents must be UTF-8. For other input, `decodeText` returns the detected encoding so that the
-// error can name it. A lenient decoder would substitute U+FFFD for invalid bytes, and a rule for `journalé/`
-// would then silently match nothing.
+// Files and documents must be UTF-8. A lenient decoder would substitute U+FFFD for invalid bytes, and a rule
+// for `journalé/` would then silently match nothing.
 
-import { isUtf8 } from 'node:buffer';
+const documentUtf8 = new TextDecoder('utf-8', { fatal: true });
 
-export type DecodedText =
-  | { readonly kind: 'text'; readonly text: string }
-  /** `encoding` names the detected encoding, worded to follow "is" in a message. */
-  | { readonly kind: 'foreign'; readonly encoding: string };
-
-/** Byte-order marks, the longer ones first: that of UTF-32 begins like that of UTF-16. */
-const MARKS: readonly (readonly [encoding: string, mark: readonly number[]])[] = [
-  ['UTF-32', [0xff, 0xfe, 0, 0]],
-  ['UTF-32', [0, 0, 0xfe, 0xff]],
-  ['UTF-16', [0xff, 0xfe]],
-  ['UTF-16', [0xfe, 0xff]],
-];
-/** How an XML document names its encoding, within its first line. */
-const DECLARED = /^<\?xml [^>]*?encoding=["']([A-Za-z][\w.-]{0,39})["']/;
-const HEAD_BYTES = 200;
-const BYTE_ORDER_MARK = 0xfeff;
-const LINE_END = 0x0a;
-
-/** The text of a whole file or document, without a byte-order mark. */
-export function decodeText(bytes: Uint8Array): DecodedText {
-  const encoding = foreignEncodingOf(bytes);
-  if (encoding !== undefined) return { kind: 'foreign', encoding };
-  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('utf8');
-  return { kind: 'text', text: text.charCodeAt(0) === BYTE_ORDER_MARK ? text.slice(1) : text };
-}
-
-function foreignEncodingOf(bytes: Uint8Array): string | undefined {
-  const hasZero = bytes.includes(0);
-  if (!hasZero && isUtf8(bytes)) return undefined;
-  const marked = MARKS.find(([, mark]) => mark.every((byte, index) => bytes[index] === byte));
-  if (marked !== undefined) return marked[0];
-  // In UTF-16, every second byte of Latin text is zero. UTF-8 text has no zero bytes.
-  if (hasZero) return 'UTF-16, or no text';
-  const head = Buffer.from(bytes.subarray(0, HEAD_BYTES)).toString('latin1');
-  return DECLARED.exec(head)?.[1] ?? `not UTF-8 (line ${lineOfFault(bytes)})`;
-}
-
-/** The first line that is not valid UTF-8. No multi-byte character contains a newline byte. */
-function lineOfFault(bytes: Uint8Array): number {
-  let line = 1;
-  let from = 0;
-  for (let end = bytes.indexOf(LINE_END); end >= 0; end = bytes.indexOf(LINE_END, from)) {
-    if (!isUtf8(bytes.subarray(from, end))) return line;
-    from = end + 1;
-    line += 1;
+/** The text of a whole file or document, without a byte-order mark. Undefined if it is not UTF-8 text. */
+export function decodeText(bytes: Uint8Array): string | undefined {
+  // Latin text in UTF-16 would pass for UTF-8, with every second byte zero.
+  if (bytes.includes(0)) return undefined;
+  try {
+    return documentUtf8.decode(bytes);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ERR_ENCODING_INVALID_ENCODED_DATA') return undefined;
+    throw error;
   }
-  return line;
 }
 
 // Byte strings (latin1) have one character per byte. Headers, URLs and form fields arrive in this form.

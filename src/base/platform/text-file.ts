@@ -3,7 +3,7 @@
 
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs';
 import { invalidConfig, PredastoreError, isPredastoreError, messageOf } from '../core/errors.ts';
-import { decodeText, type DecodedText } from '../core/text.ts';
+import { decodeText } from '../core/text.ts';
 
 /** Permission bits of others. The group may read: services of one machine may share it. */
 const OTHERS_MASK = 0o007;
@@ -20,7 +20,6 @@ export interface TextFileKind {
 
 export interface TextFile {
   readonly bytes: Buffer;
-  readonly decoded: DecodedText;
   readonly mode: number;
 }
 
@@ -39,8 +38,7 @@ export function openTextFile(path: string, { what, limitBytes }: TextFileKind): 
           'Check that the path names the right file.',
         );
       }
-      const bytes = readFileSync(descriptor);
-      return { bytes, decoded: decodeText(bytes), mode };
+      return { bytes: readFileSync(descriptor), mode };
     } finally {
       closeSync(descriptor);
     }
@@ -56,30 +54,31 @@ export function openTextFile(path: string, { what, limitBytes }: TextFileKind): 
 }
 
 /** The text of a file that has to be UTF-8. */
-export function textIn(path: string, decoded: DecodedText): string {
-  if (decoded.kind === 'text') return decoded.text;
-  throw unusable(path, `this file is ${decoded.encoding}`, 'Save it as UTF-8.');
+function textIn(path: string, bytes: Buffer): string {
+  const text = decodeText(bytes);
+  if (text !== undefined) return text;
+  throw unusable(path, 'this file is not UTF-8 text', 'Save it as UTF-8.');
 }
 
 export function readTextFile(path: string, what: string, limitBytes: number): string {
-  return textIn(path, openTextFile(path, { what, limitBytes }).decoded);
+  return textIn(path, openTextFile(path, { what, limitBytes }).bytes);
 }
 
 /** A secret without the line end that editors leave; `warn` is called for a file that others can read. */
 export function readSecretFile(path: string, warn: (notice: string) => void): string {
-  const { decoded, mode } = openTextFile(path, { what: 'secret', limitBytes: SECRET_BYTES_MAX });
+  const { bytes, mode } = openTextFile(path, { what: 'secret', limitBytes: SECRET_BYTES_MAX });
   if ((mode & OTHERS_MASK) !== 0) {
     warn(`${path}: everybody on this machine can read this secret. Run \`chmod 600 ${path}\``);
   }
-  return textIn(path, decoded).trim();
+  return textIn(path, bytes).trim();
 }
 
 /** Reads the key of a person or a program. Refuses a file that others can read. */
 export function readPrivateText(path: string): string {
-  const { decoded, mode } = openTextFile(path, { what: 'key', limitBytes: SECRET_BYTES_MAX });
+  const { bytes, mode } = openTextFile(path, { what: 'key', limitBytes: SECRET_BYTES_MAX });
   if ((mode & GROUP_AND_OTHERS_MASK) !== 0)
     throw new PredastoreError('invalid-key-file', `${path} can be read by others: chmod 600 ${path}`);
-  return textIn(path, decoded).trim();
+  return textIn(path, bytes).trim();
 }
 
 function unusable(path: string, problem: string, remedy: string, cause?: unknown): PredastoreError {

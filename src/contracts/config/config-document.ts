@@ -22,7 +22,7 @@ export class ConfigDocument {
   /** Throws `invalid-config` if the file is not TOML. */
   constructor(file: string) {
     this.#file = file;
-    this.#original = readConfigText(file, ignoreNotice);
+    this.#original = readConfigText(file);
     try {
       this.root = parse(this.#original);
     } catch (error) {

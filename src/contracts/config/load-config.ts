@@ -25,7 +25,7 @@ import { SITE } from './settings/access.ts';
 import { CONFIG_FILE, SETTINGS } from './settings/config-file.ts';
 import { spinifexNotices } from './spinifex-keys.ts';
 import { messageOf } from '../../base/core/errors.ts';
-import { openTextFile, readSecretFile, textIn } from '../../base/platform/text-file.ts';
+import { readSecretFile, readTextFile } from '../../base/platform/text-file.ts';
 import { counted } from '../../base/core/amounts.ts';
 import { joinHostPort } from '../../base/core/host-port.ts';
 
@@ -46,7 +46,7 @@ export function loadConfig(
 ): Config {
   const notices: string[] = [];
   const warn = (notice: string): void => void notices.push(notice);
-  const text = readConfigText(file, warn);
+  const text = readConfigText(file);
   const directory = dirname(resolve(file));
   const readSecret = (path: string): string => {
     onFile?.(pathIn(directory, path));
@@ -56,28 +56,14 @@ export function loadConfig(
     // A link to a missing file is an error, not an absent file.
     if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return undefined;
     onFile?.(path);
-    return readConfigText(path, warn);
+    return readConfigText(path);
   };
   const config = parseConfig(text, { file, directory, overrides, readSecret }, readExtra);
   return notices.length === 0 ? config : deepFreeze({ ...config, notices: [...notices, ...config.notices] });
 }
 
-export function readConfigText(file: string, warn: (notice: string) => void): string {
-  const { bytes, decoded } = openTextFile(file, { what: 'configuration', limitBytes: CONFIG_BYTES_MAX });
-  if (decoded.kind === 'text' || !isForeignInCommentsOnly(bytes)) return textIn(file, decoded);
-  warn(`${file}: a comment in this file is ${decoded.encoding}. Save it as UTF-8`);
-  return bytes.toString('latin1');
-}
-
-/** Whether every setting is ASCII, and therefore the same in all encodings that extend it. */
-function isForeignInCommentsOnly(bytes: Buffer): boolean {
-  try {
-    // eslint-disable-next-line no-control-regex -- all of ASCII
-    return /^[\u0000-\u007f]*$/.test(JSON.stringify(parse(bytes.toString('latin1'))));
-  } catch (error) {
-    if (error instanceof TomlError) return false;
-    throw error;
-  }
+export function readConfigText(file: string): string {
+  return readTextFile(file, 'configuration', CONFIG_BYTES_MAX);
 }
 
 /** Returns the text of the extra file, or undefined if there is none. */

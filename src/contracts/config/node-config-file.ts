@@ -65,7 +65,7 @@ export function sharedSettingsOf(
   { hasStorage } = { hasStorage: true },
 ): SharedSettings {
   const directory = dirname(resolve(file));
-  const text = readConfigText(file, ignoreNotice);
+  const text = readConfigText(file);
   const readSecret = (path: string): string => readSecretFile(pathIn(directory, path), ignoreNotice);
   // The file may have been edited since the node started.
   parseConfig(text, { file, directory, overrides: {}, readSecret });

@@ -102,9 +102,9 @@ async function decodeAhead(elements: readonly XmlElement[]): Promise<void> {
 }
 
 function textOf(bytes: Uint8Array, malformed: S3ErrorCode): string {
-  const decoded = decodeText(bytes);
-  if (decoded.kind === 'text') return decoded.text;
-  throw new S3Error(malformed, `This document is ${decoded.encoding}: send it as UTF-8.`);
+  const text = decodeText(bytes);
+  if (text === undefined) throw new S3Error(malformed, 'This document is not UTF-8 text.');
+  return text;
 }
 
 /** The gateway reads documents itself; bodies of objects are checked where they are stored. */

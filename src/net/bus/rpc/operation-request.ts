@@ -101,10 +101,9 @@ function requireBounded(json: Uint8Array, { name, takesBody }: Described): void 
 /** Parses a JSON object. An empty payload yields `{}`. */
 function parsePayload(data: Uint8Array): Record<string, unknown> {
   if (data.length === 0) return {};
-  const decoded = decodeText(data);
-  if (decoded.kind === 'foreign')
-    throw validationError(`the request is ${decoded.encoding}: send it as UTF-8`);
-  return parseDocument(decoded.text);
+  const text = decodeText(data);
+  if (text === undefined) throw validationError('the request is not UTF-8 text');
+  return parseDocument(text);
 }
 
 function parseDocument(text: string): Record<string, unknown> {

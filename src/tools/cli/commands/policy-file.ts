@@ -12,7 +12,7 @@ import { parseTrustPolicy } from '../../../auth/policy/trust-policy.ts';
 import { checkNewPolicyText } from '../../../auth/policy/policy-text.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import { BUCKET_POLICY_BYTES_MAX } from '../../../base/core/limits.ts';
-import { openTextFile, textIn } from '../../../base/platform/text-file.ts';
+import { readTextFile } from '../../../base/platform/text-file.ts';
 import { misuse } from '../command.ts';
 
 export interface PolicyFile {
@@ -47,9 +47,7 @@ export function policyWord(policy: string): string {
 function readChecked(given: string, check: (text: string, source: string) => readonly string[]): PolicyFile {
   const isText = given.startsWith('{') && !existsSync(given);
   const source = isText ? 'the policy' : given;
-  const text = isText
-    ? given
-    : textIn(given, openTextFile(given, { what: 'policy', limitBytes: BUCKET_POLICY_BYTES_MAX }).decoded);
+  const text = isText ? given : readTextFile(given, 'policy', BUCKET_POLICY_BYTES_MAX);
   requireJson(source, text);
   try {
     checkNewPolicyText(text);

@@ -45,13 +45,13 @@ const rule = (prefix: string) =>
 const declared = (encoding: string, text: string) => `<?xml version="1.0" encoding="${encoding}"?>\n${text}`;
 
 test.each([
-  ['not UTF-8 (line 1)', Buffer.from(rule('journalé/'), 'latin1')],
+  ['Latin-1', Buffer.from(rule('journalé/'), 'latin1')],
   ['ISO-8859-1', Buffer.from(declared('ISO-8859-1', rule('journalé/')), 'latin1')],
   ['UTF-16', Buffer.from(`\ufeff${declared('UTF-16', rule('journalé/'))}`, 'utf16le')],
-])('a document that is %s is refused by name, and nothing is stored', async (encoding, body) => {
+])('a document that is %s is refused, and nothing is stored', async (_encoding, body) => {
   const refused = await send('PUT', 'lifecycle', body);
   expect([refused.status, field(refused, 'Code')]).toEqual([400, 'MalformedXML']);
-  expect(field(refused, 'Message')).toBe(`This document is ${encoding}: send it as UTF-8.`);
+  expect(field(refused, 'Message')).toBe('This document is not UTF-8 text.');
   expect((await send('GET', 'lifecycle')).status).toBe(404);
 });
 

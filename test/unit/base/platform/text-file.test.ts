@@ -35,14 +35,14 @@ describe('a secret', () => {
   });
 
   test.each([
-    ['UTF-16, as Notepad had it', utf16('secret'), /secret: this file is UTF-16\. Save it as UTF-8/],
-    ['UTF-16 in the other byte order', utf16('secret').swap16(), /this file is UTF-16\./],
-    ['UTF-16 without a byte-order mark', Buffer.from('secret', 'utf16le'), /this file is UTF-16, or no text/],
-    ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 0x73, 0, 0, 0]), /this file is UTF-32/],
-    ['a code page', Buffer.from('one\ntwo\nclé', 'latin1'), /this file is not UTF-8 \(line 3\)\. Save it/],
-  ])('in %s is refused by name', (_what, bytes, message) => {
+    ['UTF-16, as Notepad had it', utf16('secret')],
+    ['UTF-16 in the other byte order', utf16('secret').swap16()],
+    ['UTF-16 without a byte-order mark', Buffer.from('secret', 'utf16le')],
+    ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 0x73, 0, 0, 0])],
+    ['a code page', Buffer.from('one\ntwo\nclé', 'latin1')],
+  ])('in %s is refused', (_what, bytes) => {
     writeFileSync(file, bytes, { mode: 0o600 });
-    expect(read).toThrow(message);
+    expect(read).toThrow('secret: this file is not UTF-8 text. Save it as UTF-8.');
     expect(read).toThrow(expect.objectContaining({ code: 'invalid-config' }));
   });
 
@@ -58,7 +58,7 @@ describe('a secret', () => {
 
   test('of NATS is read in the same way', () => {
     writeFileSync(file, utf16('token'), { mode: 0o600 });
-    expect(() => busAuthOf({ kind: 'token', file }, silentLogger)).toThrow(/this file is UTF-16/);
+    expect(() => busAuthOf({ kind: 'token', file }, silentLogger)).toThrow(/this file is not UTF-8/);
     expect(() => busAuthOf({ kind: 'nkey', seedFile: `${file}.nk` }, silentLogger)).toThrow(/cannot be read/);
   });
 });
@@ -90,18 +90,11 @@ display_name = "${name}"
     expect(loadConfig(file).credentials[0]?.displayName).toBe('Jürg');
   });
 
-  test('in another encoding is refused where a setting depends on it', () => {
-    writeFileSync(file, text('Jürg'), 'latin1');
-    expect(() => loadConfig(file)).toThrow(/this file is not UTF-8 \(line 1\)\. Save it as UTF-8/);
-    writeFileSync(file, utf16(text('Jürg')));
-    expect(() => loadConfig(file)).toThrow(/this file is UTF-16\. Save it as UTF-8/);
-  });
-
-  test('in another encoding still works if only a comment depends on it', () => {
-    writeFileSync(file, text('Juerg'), 'latin1');
-    const { credentials, notices: said } = loadConfig(file);
-    expect(credentials[0]?.displayName).toBe('Juerg');
-    expect(said).toEqual([expect.stringMatching(/a comment in this file is not UTF-8 \(line 1\)/)]);
+  test('in another encoding is refused, even if only a comment depends on it', () => {
+    for (const bytes of [Buffer.from(text('Juerg'), 'latin1'), utf16(text('Jürg'))]) {
+      writeFileSync(file, bytes);
+      expect(() => loadConfig(file)).toThrow('this file is not UTF-8 text. Save it as UTF-8');
+    }
   });
 
   test('warns of world-readable secrets', () => {

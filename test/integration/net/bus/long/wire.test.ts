@@ -259,7 +259,7 @@ describe('the envelope', () => {
 
   test('invalid UTF-8 is a ValidationError', async () => {
     const msg = await request(nc, 's3.headbucket', Buffer.from('{"Bucket":"\xff"}', 'latin1'));
-    const Message = 'the request is not UTF-8 (line 1): send it as UTF-8';
+    const Message = 'the request is not UTF-8 text';
     expect(msg.json()).toMatchObject({ Code: 'ValidationError', Message });
   });
 
