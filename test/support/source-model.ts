@@ -62,7 +62,7 @@ export class SourceModel {
     const { pathname, searchParams: query } = new URL(url, this.url);
     const [, name, ...path] = pathname.split('/');
     const key = decodeURIComponent(path.join('/'));
-    const failure = this.onRequest(query.has('acl') ? '' : key, query);
+    const failure = this.onRequest(query.has('acl') || query.has('tagging') ? '' : key, query);
     if (failure !== undefined) return refusal(...failure);
     if (name === '') return this.#listBuckets(headers['x-predastore-owner-account-id'] ?? SYSTEM_ACCOUNT);
     const bucket = this.buckets.get(name);

@@ -333,9 +333,12 @@ const RULE = { ID: 'old', Status: 'Enabled', Filter: { Prefix: 'tmp/' }, Expirat
     expect(await codeOf(here('GetBucketPolicy', { Bucket }))).toBe('NoSuchBucketPolicy');
 
     await setPolicy(here, Bucket, allowing(Bucket, ['*']));
-    expect(await codeWith()).toBe(0);
+    await there('PutObject', { Bucket, Key: 'k', Body: 'private' });
+    const access = ['--accept', `${Bucket}:access`];
+    expect(await run(minio, Bucket)).toMatchObject({ code: 1, Copied: 0, Acceptable: [access[1]] });
+    expect(await run(minio, Bucket, ...access)).toMatchObject({ code: 0, Copied: 1 });
     await there('DeleteBucketPolicy', { Bucket });
-    expect([await codeWith(...accept), await codeWith('--skip', 'policy')]).toEqual([1, 1]);
+    expect([await codeWith(...access), await codeWith('--skip', 'policy')]).toEqual([1, 1]);
   });
 
   test('copies no object into a bucket that is still public only here', async () => {

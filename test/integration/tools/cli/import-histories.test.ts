@@ -340,14 +340,14 @@ describe('after a recovery of this cluster', () => {
   });
 
   test.each([
-    ['--accept', `${Bucket}:policy`],
+    ['--accept', `${Bucket}:access`],
     ['--overwrite', '--quiet'],
   ])('a public policy that no import wrote is listed, until %s settles it', async (...flags) => {
     const Policy = atSource.settings.policy.replace('/*', '/own/*');
     await storeOf(Bucket).putBucketPolicy({ Bucket, Policy });
     backUp()();
     delete atSource.settings.policy;
-    expect(await again()).toMatchObject({ code: 1, left: [{ Setting: 'policy' }] });
+    expect(await again()).toMatchObject({ code: 1, left: [{ Accept: `${Bucket}:access` }] });
     expect(await again(...flags)).toMatchObject({ code: 0 });
     expect(await settingHere(Bucket, 'policy')).toEqual(flags[0] === '--accept' ? { Policy } : undefined);
   });

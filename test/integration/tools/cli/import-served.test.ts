@@ -124,3 +124,24 @@ test.each([false, true])(
     expect([await again(), reads.includes('chunk')]).toMatchObject([NOTHING_NEW, false]);
   },
 );
+
+test('objects whose tags the key may not read are not copied until that is accepted', async () => {
+  for (const key of ['a', 'b']) write(key, 'body');
+  const withHiddenTags = (...flags) => {
+    let isFirst = true;
+    source.onRequest = (_, query) => {
+      if (!query.has('tagging') || !query.has('versionId')) return undefined;
+      // The first object is gone, which says nothing about the others.
+      const answer = isFirst && flags.length === 0 ? [404, 'NoSuchVersion'] : [403, 'AccessDenied'];
+      isFirst = false;
+      return answer;
+    };
+    return again(...flags);
+  };
+  const accept = ['--accept', `${Bucket}:object-tags`, '--recheck-tags'];
+  expect(await withHiddenTags(...accept)).toMatchObject({ code: 1, Copied: 0 });
+  expect(await withHiddenTags()).toMatchObject({ code: 1, left: [{ Accept: accept[1] }] });
+  expect(await read('b')).toBeUndefined();
+  expect([await withHiddenTags(...accept), await read('b')]).toMatchObject([{ code: 0 }, 'body']);
+  expect(await withHiddenTags(...accept)).toMatchObject(NOTHING_NEW);
+});

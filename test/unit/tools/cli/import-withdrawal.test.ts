@@ -5,6 +5,7 @@ import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { CommandError } from '../../../../src/tools/cli/command.ts';
 import { BucketSettings } from '../../../../src/tools/cli/store/import/bucket-settings.ts';
 import { SourceError } from '../../../../src/tools/cli/store/import/failures.ts';
+import { NotAcceptedError } from '../../../../src/tools/cli/store/import/listed-items.ts';
 import { SETTINGS } from '../../../../src/tools/cli/store/import/setting-table.ts';
 import { ObjectBench } from '../../../support/object-bench.ts';
 import { benchOn, outcomeOf } from '../../../support/service-bench.ts';
@@ -68,9 +69,11 @@ async function start(isMinio = false) {
     paused: () => undefined,
     predatesRecovery: () => false,
   };
-  const list = ({ subject }, reason) => {
+  const list = async ({ subject, item }, reason) => {
+    if (item === world.accepted) return true;
     world.reasons.push(reason);
-    return report.fail(subject);
+    await report.fail(subject);
+    return false;
   };
   const items = { list };
   const parts = { source: { setting, isMinio }, journal, report, items, skipped: [], overwrites: false };
@@ -231,8 +234,43 @@ test('a policy that was changed here stays, unless --overwrite replaces it', asy
   const world = await start();
   await world.run(open('a'));
   await world.ask('PutBucketPolicy', { Policy: open('a', 'b').policy });
+  world.accepted = 'access';
   expect([await world.run(open('a', 'c')), await world.access()]).toEqual(['a b', 'a b']);
   expect([await world.run(open('a', 'c'), { overwrites: true }), await world.access()]).toEqual(['a', 'a c']);
+});
+
+describe('a policy that was set here', () => {
+  const NAMED = policy(statement('Allow', ['a'], { Principal: { AWS: ['222222222222'] } }));
+  const startWith = async ({ policy: Policy }) => {
+    const world = await start();
+    await world.ask('PutBucketPolicy', { Policy });
+    return world;
+  };
+
+  test.each([
+    ['has no policy', open('a'), {}],
+    ['has no policy, and this one names an account', NAMED, {}],
+    ['allows less', open('a', 'b'), open('a')],
+    ['has a Deny too', policy(ALL), policy(ALL, statement('Deny', ['a']))],
+    ['does not show its policy', open('a'), { policy: UNREADABLE }],
+  ])('keeps every kind of run from copying if the source %s', async (_, here, atSource) => {
+    const world = await startWith(here);
+    for (const flags of [{}, { skipped: ['policy'] }])
+      await expect(world.run(atSource, flags)).rejects.toThrow(NotAcceptedError);
+    await expect(world.runWithoutSettings(atSource)).rejects.toThrow(NotAcceptedError);
+    expect(world.reasons.at(-1).includes('PUBLIC')).toBe(here !== NAMED);
+    world.accepted = 'access';
+    await world.run(atSource);
+    expect((await world.ask('GetBucketPolicy')).Policy).toBe(here.policy);
+  });
+
+  test('stops a run only once it allows more than at the source', async () => {
+    const world = await startWith(open('a'));
+    await world.runWithoutSettings(open('a', 'b'));
+    await expect(world.runWithoutSettings(RESTRICTED)).rejects.toThrow(NotAcceptedError);
+    expect([await world.run(open('a', 'b')), world.failed]).toEqual(['a', ['policy']]);
+    await expect(world.run(open('a', 'b'), { meanwhile: open('b') })).rejects.toThrow(NotAcceptedError);
+  });
 });
 
 test('a policy that the source withdraws during the run is not granted', async () => {

@@ -14,14 +14,17 @@
 //      skipped, the objects are not copied.
 //   7. After this cluster has gone back, no difference counts as a user's decision. An earlier copy is
 //      replaced, and any other difference is listed.
+//   8. No object is copied while the policy here may allow more than the source's, even if a user set it,
+//      unless the operator has accepted that pair of policies.
 
 import { isDeepStrictEqual } from 'node:util';
 import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import type { Store } from '../../../../net/client/index.ts';
-import { isTransientFailure, stopIfFatal } from './failures.ts';
+import { absent, isTransientFailure, stopIfFatal } from './failures.ts';
 import type { ImportReport } from './import-report.ts';
+import { interimPolicy } from './interim-policy.ts';
 import type { Journal, LifecycleRules } from './journal.ts';
-import type { ListedItems } from './listed-items.ts';
+import { ITEM, NotAcceptedError, type ListedItems } from './listed-items.ts';
 import { allowsAnything } from './portable-policy.ts';
 import type { S3Source } from './s3-source.ts';
 import {
@@ -65,8 +68,9 @@ const AWAITS_OBJECTS = 'its rules could delete data, so they wait until all obje
 const SET_HERE = 'it was set or deleted here, and differs; change it here, or pass --overwrite';
 const RECOVERED =
   "it differs from the source's, and a recovery of this cluster may have undone a change; change it here, or pass --overwrite";
-const PUBLIC_HERE =
-  "the policy that was set here makes the bucket PUBLIC, and is not based on the source's current one; change it here";
+const WIDER_HERE = "no objects are copied while its policy here may allow more than the source's";
+/** In place of a policy that the key of the import may not read. */
+const HIDDEN_POLICY = Symbol('hidden policy');
 const ONLY_HERE = 'objects that exist only here; --overwrite applies them to those too';
 
 export class BucketSettings {
@@ -78,6 +82,8 @@ export class BucketSettings {
   readonly #wanted = new Map<string, Wanted>();
   /** The settings that could not be read or written. */
   readonly #failed = new Set<string>();
+  /** What was last listed as `access`, if the policy here allows more than the source's. */
+  #widerAccess: { readonly state: string; readonly isAccepted: boolean } | undefined;
 
   constructor(parts: SettingsParts, store: Store, bucket: string) {
     this.#parts = parts;
@@ -101,25 +107,28 @@ export class BucketSettings {
     for (const wanted of this.#toCopy().filter(({ setting }) => setting.order === 'before-objects'))
       await this.#reporting(wanted.name, () => this.#copy(wanted));
     for (const [name, setting] of Object.entries(SETTINGS)) await this.#withdraw(name, setting);
+    await this.#requireAcceptedAccess();
     await this.#pauseLifecycle();
   }
 
   /** Call it while objects are copied. Throws if no further ones may be copied. */
   async followWithdrawals(): Promise<void> {
-    if (!this.#copies.wasCopied('policy')) return;
+    if (!(await this.#mayGrant())) return;
     for (const { name, setting } of await this.#readGrantsAgain()) await this.#withdraw(name, setting);
+    await this.#requireAcceptedAccess();
   }
 
-  /** For a run that copies no settings. Throws if the policy that an earlier run copied allows too much. */
+  /** For a run that copies no settings. Throws if the policy here allows too much. */
   static async requireCurrentPolicy(parts: SettingsParts, store: Store, bucket: string): Promise<void> {
     const settings = new BucketSettings({ ...parts, skipped: Object.keys(SETTINGS) }, store, bucket);
     const deciding = Object.entries(SETTINGS).filter(([, one]) => decidesGrants(one));
     for (const [name, setting] of deciding) await settings.#copies.recognize(name, setting);
-    if (!settings.#copies.wasCopied('policy')) return;
+    if (!(await settings.#mayGrant())) return;
     for (const [name, setting] of deciding) {
       await settings.#reporting(name, () => settings.#read(name, setting));
       await settings.#withdraw(name, setting);
     }
+    await settings.#requireAcceptedAccess();
   }
 
   /** `objects` is undefined if the comparison did not finish. */
@@ -183,7 +192,8 @@ export class BucketSettings {
   /** Why new access could reach data that the source does not serve. `grant` is the subject of the text. */
   #exposure(grant: string, objects: ObjectsHere | undefined): string | undefined {
     if (this.#parts.overwrites) return undefined;
-    if (objects?.own !== 0 || objects.kept > 0) return `${grant} could give access to ${ONLY_HERE}`;
+    if (objects === undefined) return `${grant} could give access to objects that this run has not compared`;
+    if (objects.own !== 0 || objects.kept > 0) return `${grant} could give access to ${ONLY_HERE}`;
     if (objects.outdated === 0) return undefined;
     return `${grant} could give access to outdated copies; run the import again, or pass --overwrite`;
   }
@@ -265,23 +275,59 @@ export class BucketSettings {
 
   async #checkPolicy(): Promise<void> {
     const known = this.#copies.known('policy');
-    const wanted = this.#find('policy');
-    // A policy that only this bucket ever had is no difference that the import has caused.
-    if (known === undefined && wanted !== undefined && isEmpty(wanted) && !this.#isSkipped('policy')) return;
-    const here = (await this.#store.getBucketPolicy({ Bucket: this.#bucket }).catch(absentSetting))?.Policy;
-    if (here === undefined || !allowsAnything(here)) return;
-    await this.#checkGrants(here, known, wanted);
+    const here = await this.#grantsHere();
+    if (typeof here !== 'string' || digestOf(here) !== known?.here) await this.#listWiderAccess();
+    else if ((await this.#missingBlock()) !== undefined || !this.#isCurrent('policy', here, known))
+      await this.#fail('policy', OUTDATED);
   }
 
-  async #checkGrants(here: string, known: Known, wanted: Wanted | undefined): Promise<void> {
-    const missingBlock = await this.#missingBlock();
-    if (missingBlock === undefined && this.#isCurrent('policy', here, known)) return;
-    if (digestOf(here) === known?.here) return this.#fail('policy', OUTDATED);
-    const isListed = this.#copies.predatesRecovery(known) && !this.#isSkipped('policy');
-    if (isListed || !(await this.#isPublic())) return;
-    const state = [wanted?.document, missingBlock].join('');
-    const subject = { Bucket: this.#bucket, Setting: 'policy' };
-    await this.#parts.items.list({ subject, item: 'policy', state }, PUBLIC_HERE);
+  /** The policy here, unless it allows nothing. */
+  async #grantsHere(): Promise<string | typeof HIDDEN_POLICY | undefined> {
+    try {
+      const here = (await this.#store.getBucketPolicy({ Bucket: this.#bucket }).catch(absent))?.Policy;
+      return here !== undefined && allowsAnything(here) ? here : undefined;
+    } catch (error) {
+      if (isS3Error(error) && error.status === 403) return HIDDEN_POLICY;
+      throw error;
+    }
+  }
+
+  async #mayGrant(): Promise<boolean> {
+    return this.#copies.wasCopied('policy') || (await this.#grantsHere()) !== undefined;
+  }
+
+  async #requireAcceptedAccess(): Promise<void> {
+    await this.#listWiderAccess();
+    if (this.#widerAccess?.isAccepted === false) throw new NotAcceptedError();
+  }
+
+  async #listWiderAccess(): Promise<void> {
+    const here = await this.#grantsHere();
+    const wanted = this.#find('policy');
+    const theirs = (wanted && (await this.#withinBlock(wanted)).value) as string | undefined;
+    if (
+      here === undefined ||
+      (here !== HIDDEN_POLICY && interimPolicy(here, theirs, this.#bucket) === here)
+    ) {
+      this.#widerAccess = undefined;
+      return;
+    }
+    // `theirs` is no part of it, because MinIO sends its lists in another order each time.
+    const state = digestOf([
+      here === HIDDEN_POLICY ? '' : here,
+      wanted?.document,
+      await this.#missingBlock(),
+    ]);
+    if (state === this.#widerAccess?.state) return;
+    const difference = { subject: { Bucket: this.#bucket }, item: ITEM.access, state };
+    const isAccepted = await this.#parts.items.list(difference, await this.#reasonForAccess(here));
+    this.#widerAccess = { state, isAccepted };
+  }
+
+  async #reasonForAccess(here: string | typeof HIDDEN_POLICY): Promise<string> {
+    if (here === HIDDEN_POLICY) return `${WIDER_HERE}; allow your key for this cluster s3:GetBucketPolicy`;
+    const isPublic = await this.#isPublic().catch(absentSetting);
+    return `${WIDER_HERE}${isPublic === true ? ', and makes the bucket PUBLIC' : ''}; change that policy`;
   }
 
   /** Whether the setting here is, or has replaced, a copy of what the source has now. */
@@ -292,13 +338,13 @@ export class BucketSettings {
 
   /** Keeps what a user set or deleted here. That is no failure if they replaced the import's result. */
   async #keep(wanted: Wanted, known: Known): Promise<void> {
+    if (wanted.name === 'policy' && this.#widerAccess !== undefined) return;
     if (this.#copies.predatesRecovery(known)) return this.#leave(wanted.name, RECOVERED);
     if (isFrom(wanted, known) || isEmpty(wanted)) {
       this.#parts.report.addKeptSetting(this.#bucket, wanted.name);
       return;
     }
-    // `#checkPolicy` lists a public one.
-    if (wanted.name !== 'policy' || !(await this.#isPublic())) await this.#leave(wanted.name, SET_HERE);
+    await this.#leave(wanted.name, SET_HERE);
   }
 
   async #write(wanted: Wanted, here: unknown): Promise<void> {

@@ -26,9 +26,10 @@ import {
 import type { Subject } from './import-report.ts';
 import type { Journal } from './journal.ts';
 import type { ListedEntry, UnreadableEntry } from './listed-entries.ts';
-import { ITEM } from './listed-items.ts';
+import { ITEM, NotAcceptedError } from './listed-items.ts';
 import { addTo, LocalListing, noTotals, type LocalKey } from './local-listing.ts';
 import { ObjectAcls } from './object-acls.ts';
+import { ObjectTags } from './object-tags.ts';
 import { abortUpload } from './send-object.ts';
 import { servedVersions, type ListingProblems, type Unsettled } from './served-versions.ts';
 import { targetOf, type Target } from './target.ts';
@@ -58,7 +59,7 @@ export interface ImportParts extends Omit<CopierParts, 'losses'>, SettingsParts,
   readonly onOnlyCopies: (bucket: string) => Promise<void>;
 }
 
-type EntryParts = ImportParts & Pick<CopierParts, 'losses'>;
+type EntryParts = ImportParts & Pick<CopierParts, 'losses'> & { readonly tags: ObjectTags };
 
 /** An entry of the source's listing, and what this cluster has under its key. */
 interface Pair {
@@ -69,7 +70,7 @@ interface Pair {
 export async function importBucket(name: string, store: Store, asked: ImportParts): Promise<void> {
   const fail = async (error: unknown): Promise<false> => {
     stopIfFatal(error);
-    await asked.report.fail({ Bucket: name }, error);
+    if (!(error instanceof NotAcceptedError)) await asked.report.fail({ Bucket: name }, error);
     return false;
   };
   const parts = await openBucket(name, store, asked).catch(fail);
@@ -139,11 +140,11 @@ async function importObjects(
   });
   const acls = lists(parts, ITEM.objectAcl) ? new ObjectAcls(parts, target.bucket) : undefined;
   const losses = await BucketLosses.open(parts.lossParts, target, parts.rechecksTags);
-  const entryParts = { ...parts, losses };
+  const entryParts = { ...parts, losses, tags: new ObjectTags(parts, target.bucket) };
   const large = new Limiter(atOnce.min, atOnce.max);
   const small = new AdaptiveLimit(systemClock, atOnce.min, atOnce.max);
   await inParallel(
-    withAccessChecked(withLocksChecked(pairs, target, parts), settings),
+    withAccessChecked(withVisibilityChecked(pairs, target, entryParts), settings),
     async (pair) => {
       const copy = (): Promise<void> => importEntry(target, pair, entryParts);
       await (pair.entry.sizeBytes > SMALL_BYTES_MAX ? large.run(copy) : small.run(copy));
@@ -190,10 +191,11 @@ async function failUnreadable(
   );
 }
 
-async function* withLocksChecked(
+/** A source omits from its headers what the key may not read, so the first object is asked for that. */
+async function* withVisibilityChecked(
   pairs: AsyncIterable<Pair>,
   { bucket, copiesLocks }: Target,
-  { source }: ImportParts,
+  { source, tags }: EntryParts,
 ): AsyncGenerator<Pair> {
   let isChecked = !copiesLocks;
   for await (const pair of pairs) {
@@ -201,6 +203,7 @@ async function* withLocksChecked(
       await source.requireLocksVisible(bucket, pair.entry);
       isChecked = true;
     }
+    await tags.check(pair.entry);
     yield pair;
   }
 }
@@ -259,11 +262,11 @@ async function updateCopy(
   target: Target,
   entry: ListedEntry,
   VersionId: string | undefined,
-  parts: ImportParts,
+  parts: EntryParts,
 ): Promise<void> {
   const copy = { Bucket: target.bucket, Key: entry.key, ...given({ VersionId }) };
-  const hasNewTags =
-    !entry.isMarker && parts.rechecksTags && (await updateTags(parts.source, target, entry, copy));
+  const comparesTags = parts.rechecksTags && parts.tags.areReadable;
+  const hasNewTags = !entry.isMarker && comparesTags && (await updateTags(parts.source, target, entry, copy));
   const hasNewLock = !entry.isMarker && target.copiesLocks && (await updateLock(parts, target, entry, copy));
   parts.report.count(hasNewTags || hasNewLock ? 'updated' : 'unchanged');
 }

@@ -2,17 +2,20 @@
 // and applies that flag.
 //
 // Invariants:
-//   1. The flag changes only the report and the exit code, never what is read or written.
+//   1. The flag changes only the report and the exit code, never what is read or written. The exceptions are
+//      `access` and `object-tags`, which keep a bucket's objects from being copied until they are accepted.
 //   2. It covers only what a run without it has listed, in the state that the source had then. A run with
 //      the flag records nothing, so repeating a command never accepts a new difference.
 
-import { messageOf } from '../../../../base/core/errors.ts';
+import { messageOf, PredastoreError } from '../../../../base/core/errors.ts';
 import { pathOf } from '../../../../s3/remote-store-client.ts';
 import type { ImportReport, Subject } from './import-report.ts';
 import type { Journal } from './journal.ts';
 
 /** The items that are no bucket settings, by the names that --accept takes. */
 export const ITEM = {
+  access: 'access',
+  objectTags: 'object-tags',
   objectAcl: 'object-acl',
   checksum: 'checksum',
   customerKey: 'sse-c',
@@ -40,6 +43,13 @@ export function objectFlag(bucket: string, key: string): string {
   return pathOf({ bucket, key }).slice(1);
 }
 
+/** Ends the copying of a bucket because of a difference that was reported already. */
+export class NotAcceptedError extends PredastoreError {
+  constructor() {
+    super('peer-rejected', 'a listed difference was not accepted');
+  }
+}
+
 export class ListedItems {
   readonly #journal: Journal;
   readonly #report: ImportReport;
@@ -59,8 +69,8 @@ export class ListedItems {
     return [...this.#unused];
   }
 
-  /** `cause` is an error or a text. */
-  async list({ subject, item, state, mayBeRace }: Difference, cause: unknown): Promise<void> {
+  /** `cause` is an error or a text. Resolves with true if the operator has accepted the difference. */
+  async list({ subject, item, state, mayBeRace }: Difference, cause: unknown): Promise<boolean> {
     const { Bucket, Key, VersionId } = subject;
     const ofObject = objectFlag(Bucket, Key ?? '');
     const offered = item === undefined ? ofObject : `${Bucket}:${item}`;
@@ -78,5 +88,6 @@ export class ListedItems {
       const remedy = `This is new or has changed, so --accept ${flag} does not cover it: run once without that flag`;
       await this.#report.fail(subject, `${messageOf(cause).replace(/\.$/, '')}. ${remedy}`);
     }
+    return flag !== undefined && wasListed;
   }
 }

@@ -39,9 +39,9 @@ export class ObjectAcls {
     if (reason !== undefined) await this.#list(object, entry.etag, reason);
   }
 
-  #list(owner: Subject, state: string, reason: string): Promise<void> {
+  async #list(owner: Subject, state: string, reason: string): Promise<void> {
     const item = ITEM.objectAcl;
-    return this.#parts.items.list({ subject: { ...owner, Setting: item }, item, state }, reason);
+    await this.#parts.items.list({ subject: { ...owner, Setting: item }, item, state }, reason);
   }
 
   async #probe(entry: ListedEntry): Promise<boolean> {

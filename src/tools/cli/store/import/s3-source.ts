@@ -13,7 +13,7 @@ import type { XmlElement } from '../../../../s3/gateway/xml.ts';
 import { readText, sendHttp, unreachable } from '../../../../net/outbound/http.ts';
 import { errorIn, pathOf, RemoteStoreClient, type S3Request } from '../../../../s3/remote-store-client.ts';
 import { systemClock } from '../../../../base/platform/clock.ts';
-import { retrying, SourceError, SourceUnreachableError } from './failures.ts';
+import { retrying, SourceError, SourceUnreachableError, stopIfFatal } from './failures.ts';
 import {
   compareKeys,
   ListedEntries,
@@ -188,10 +188,30 @@ export class S3Source {
 
   /** Throws if the key may not read locks. The source would then omit them from its headers, silently. */
   async requireLocksVisible(bucket: string, version: Version): Promise<void> {
-    for (const name of ['retention', 'legal-hold']) {
-      const request = requestFor(bucket, version, { [name]: '' });
-      (await retrying(() => this.#send('GET', request)).catch(absentAtSource))?.resume();
+    for (const name of ['retention', 'legal-hold'])
+      await this.#probe(bucket, version, name).catch(absentAtSource);
+  }
+
+  /**
+   * Whether the key may read tags. If not, the source may omit their count from its headers, silently.
+   * Undefined if the object is gone.
+   */
+  async showsTags(bucket: string, version: Version): Promise<boolean | undefined> {
+    try {
+      await this.#probe(bucket, version, 'tagging');
+    } catch (error) {
+      stopIfFatal(error);
+      if (error instanceof SourceError && error.status === 403) return false;
+      if (error instanceof SourceError && error.status === 404) return undefined;
+      absentAtSource(error);
     }
+    return true;
+  }
+
+  /** Throws unless the source sends a subresource. A store that does not know it may send the object. */
+  async #probe(bucket: string, version: Version, name: string): Promise<void> {
+    const request = requestFor(bucket, version, { [name]: '' });
+    (await retrying(() => this.#send('GET', request))).destroy();
   }
 
   close(): void {

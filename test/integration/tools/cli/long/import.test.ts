@@ -176,6 +176,20 @@ describe('import', () => {
     ]);
   });
 
+  test('copies nothing with a key that cannot see who may read the bucket, until that is accepted', async () => {
+    source.put('films', 'k', 'v');
+    await store.createBucket({ Bucket: 'films' });
+    statements = [{ Effect: 'Allow', Action: ['s3:ListBucket', 's3:*Object'], Resource: '*' }];
+    const flags = ['--bucket', 'films', '--objects-only'];
+    expect(await run(...flags)).toMatchObject({
+      code: 1,
+      Copied: 0,
+      NotCopied: 1,
+      Acceptable: ['films:access'],
+    });
+    expect(await run(...flags, '--accept', 'films:access')).toMatchObject({ code: 0, Copied: 1 });
+  });
+
   test('does not keep an ETag that looks like an MD5 and is none, because readers would verify it', async () => {
     source.isPlain = true;
     source.put('films', 'k', 'v', { headers: { ETag: `"${'ab'.repeat(16)}"` } });
