@@ -11,8 +11,8 @@ import path from 'node:path';
 import { brokenPromises, incompatibilities } from '../contracts/compatibility.ts';
 import { loadSources } from '../contracts/sources.ts';
 
-/** A release's subjects and messages must stay compatible permanently. */
-const PROMISED = '532b211';
+/** Release 0.9.0. Its subjects and messages must stay compatible. */
+const PROMISED = 'a289062';
 const FOLDERS = ['schemas', 'subjects'];
 const CANDIDATES = ['origin/main', 'main', 'HEAD~1'];
 

@@ -6,7 +6,7 @@
 # default the script builds one from the history.
 set -eu
 cd "$(dirname "$0")/../.."
-previous=4a6b62f
+previous=a289062
 if [ -z "${PREVIOUS_RELEASE:-}" ]; then
   # Outside the checkout, so that the two do not share modules.
   PREVIOUS_RELEASE=$(mktemp -d)

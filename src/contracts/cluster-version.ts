@@ -1,12 +1,13 @@
 // Declares the cluster version, which decides what the nodes may write.
 //
 // A release writes only what its predecessor can read until `predastore upgrade finalize` stores its version
-// in the metadata. A new cluster stores it at its first start. A cluster without a stored version has that of
-// its oldest member: 3 for release 0.3.0, and 2 for the releases before it.
+// in the metadata. A new cluster stores it at its first start. A cluster below `MINIMUM_VERSION`, or without
+// a stored version, gets that version before a node serves (node/migrations/).
 
 import { PredastoreError } from '../base/core/errors.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import type { NodeRecord } from './records.ts';
+import { count, fields, type TypeOf } from './stored-fields.ts';
 
 /** The first version that is stored. Releases 0.4.0 and 0.5.0 can run such a cluster. */
 export const VERSION_4 = 4;
@@ -16,6 +17,9 @@ export const VERSION_5 = 5;
 
 /** Releases 0.6.0 to 0.8.0 refuse such a cluster, so nodes may write what those would ignore. */
 export const VERSION_6 = 6;
+
+/** The lowest version at which this release serves. */
+export const MINIMUM_VERSION = VERSION_6;
 
 /** The highest version that this release supports, and gives to the clusters that it finalizes. */
 export const CLUSTER_VERSION = 6;
@@ -46,11 +50,16 @@ export const KEY_COPIES_CAPABILITY = 'key-copies';
 
 const REMOVAL = 'or remove a lost one with predastore node remove --force';
 
+/** What is dated before `untilMs` may have been written at `version`, which is 0 if none was stored. */
+export const earlierVersionFields = fields({ version: count, untilMs: count }, {});
+
 export interface VersionRecord {
   readonly v: 1;
   readonly version: number;
-  /** When an operator first stored a version. A new cluster has none, and release 0.4.0 stored none. */
+  /** When an upgrade first stored a version. A new cluster has none, and release 0.4.0 stored none. */
   readonly finalizedMs?: number;
+  /** Absent in a new cluster, and in one that release 0.9.0 has finalized. */
+  readonly earlier?: TypeOf<typeof earlierVersionFields>;
 }
 
 interface Members {

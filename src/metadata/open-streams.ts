@@ -67,8 +67,7 @@ const LOSS_REPORT_MS = 2_000;
 const OPENING = 'opening the metadata';
 const UNLIMITED = -1;
 
-export interface StreamsOptions
-  extends Pick<SuccessionParts, 'markLocally'>, Pick<Runtime, 'clock' | 'logger' | 'random'> {
+export interface StreamsOptions extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly connection: BusConnection;
   /** This node. */
   readonly self: NodeId;
@@ -104,13 +103,14 @@ export interface StreamsOptions
   readonly holdsShards?: boolean;
   /** Other evidence that this node has stored data before, as a clause. It has the same effect. */
   readonly earlierData?: () => Promise<string | undefined>;
+  /** What the answers to the other nodes say about a provisional recovery that only this node knows. */
+  readonly localMark?: () => Pick<StoredData, 'mark'>;
 }
 
 /** Afterwards the streams exist, and the view either follows them, is fenced, or is empty. */
 export async function openStreams(options: StreamsOptions, admin: StreamAdmin, view: View): Promise<void> {
   const { connection, self, peers, holdsShards = false, rollback: plan, clock, logger } = options;
-  const { random, markLocally } = options;
-  const parts = { log: unjudgedLog(options), view, clock, random, logger, markLocally };
+  const parts = { log: unjudgedLog(options), view, clock, random: options.random, logger };
   const replicas = replicasOf(options);
   const check = plan && new RollbackCheck({ ...parts, plan, connection, admin, replicas });
   // The answers go on after the view is closed, so they must not read its rows.
@@ -120,6 +120,7 @@ export async function openStreams(options: StreamsOptions, admin: StreamAdmin, v
   const stored = (): StoredData => ({
     ...storedDataOf(view, holdsShards, check),
     ...(view.stream === stream && predecessor),
+    ...options.localMark?.(),
     isRestoring,
     openForMs: Math.floor(clock.monotonicMs() - openedMs),
   });

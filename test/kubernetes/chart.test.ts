@@ -59,8 +59,8 @@ import {
 import { createVolumes, directoryOfClaim, growVolume } from '../support/kubernetes/volumes.ts';
 
 const CHART = 'config/helm/predastore';
-/** The last release whose chart had one volume for each pod, and no Ingress. */
-const RELEASE = 'ef35711';
+/** Release 0.9.0. */
+const RELEASE = 'a289062';
 const ONE_MACHINE = 'antiAffinity: preferred\nresources: { requests: { cpu: 100m, memory: 256Mi } }\n';
 const PODS = [0, 1, 2];
 const scenario = DIRECTORY === '' ? describe.skip : describe;

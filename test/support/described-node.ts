@@ -22,7 +22,7 @@ const RUNTIME = { clock: systemClock, random: systemRandom, logger: silentLogger
 export class DescribedNode {
   readonly node: DiskNode;
   readonly planes = new MetadataPlanes();
-  readonly cluster = { layout: undefined, nodes: 1, parity: 1, isFinalized: true, version: 6 };
+  readonly cluster = { layout: undefined, nodes: 1, parity: 1, version: { v: 1, version: 6 } };
   nats: TestNats;
   opened!: TestPlane;
   carried!: DiskMetadata;

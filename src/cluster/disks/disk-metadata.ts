@@ -5,6 +5,7 @@ import { readFile } from 'node:fs/promises';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { pathExists } from '../../base/platform/if-exists.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
+import { MINIMUM_VERSION, type VersionRecord } from '../../contracts/cluster-version.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import { systemFiles } from '../../base/platform/files.ts';
@@ -34,8 +35,8 @@ export interface DiskMetadataPlan {
     /** The machines that have a view, including this one. */
     readonly nodes: number;
     readonly parity: number;
-    readonly isFinalized: boolean;
-    readonly version: number;
+    /** Undefined only while the view is being replaced. */
+    readonly version: VersionRecord | undefined;
   };
   /** The disks whose shards the recovery at this start has accounted for. Default: none. */
   readonly scannedDisks?: readonly number[];
@@ -63,10 +64,17 @@ export async function startDiskMetadata(plan: DiskMetadataPlan, runtime: Runtime
   const histories = new DiskHistories({
     ...{ ...shared, metadata, signal: stopping.signal },
     positions: await NotedPositions.open(directory.metadata, logger),
-    facts: () => ({ ...factsOf(plan), nodeKey, usesIamKey }),
+    facts: () => {
+      const { version: clusterVersion = MINIMUM_VERSION, earlier } = cluster().version ?? {};
+      return {
+        ...factsOf(plan),
+        nodeKey,
+        usesIamKey,
+        clusterVersion,
+        ...(earlier && { earlierVersion: earlier }),
+      };
+    },
     scannedDisks: plan.scannedDisks ?? [],
-    isFinalized: () => cluster().isFinalized,
-    clusterVersion: () => cluster().version,
     onReleased: () => node.mover.restart(),
   });
   const mirrors = new MetadataMirrors({
@@ -102,15 +110,16 @@ async function completeMirrors(
   { blobs }: DiskMetadataPlan['metadata'],
   { clock, logger }: Runtime,
 ): Promise<void> {
-  if ((mirrors.status?.state ?? 'awaits-finalize') === 'awaits-finalize') return;
+  const state = (): string | undefined => mirrors.status?.state;
+  if (state() === undefined) return;
   // The stream may have acknowledged changes that it has not delivered to this node yet.
   await settledWithin(clock, STOP_WAIT_MS, blobs.catchUp());
   const untilMs = clock.monotonicMs() + COMPLETION_WAIT_MS;
-  while (mirrors.status?.state === 'writing' && clock.monotonicMs() < untilMs) {
+  while (state() === 'writing' && clock.monotonicMs() < untilMs) {
     mirrors.tick();
     await clock.sleep(COMPLETION_LOOK_MS);
   }
-  if (mirrors.status?.state !== 'current')
+  if (state() !== 'current')
     logger.warn(
       'the node stops although a metadata mirror is not current, so it may lack the latest changes',
     );

@@ -233,8 +233,7 @@ function startCarriedMetadata(plan: DisksPlan, disks: NodeDisks, runtime: Runtim
       ...metadata.members.list().flatMap(({ id, host }) => (id === node.id ? [] : host)),
     ]).size,
     parity: highestParity(config),
-    isFinalized: metadata.members.isFinalized,
-    version: metadata.members.clusterVersion,
+    version: metadata.members.versionRecord,
   });
   return startDiskMetadata(
     { node: disks, metadata, clusterKey: keys.clusterKey, cluster, scannedDisks },

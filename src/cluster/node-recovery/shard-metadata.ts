@@ -33,7 +33,7 @@ import { decodeEmbeddedRecord } from '../../objects/write/embedded-record.ts';
 import { systemClock } from '../../base/platform/clock.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { createLogger } from '../../base/platform/json-logger.ts';
-import { VERSION_4 } from '../../contracts/cluster-version.ts';
+import { VERSION_4, type VersionRecord } from '../../contracts/cluster-version.ts';
 import {
   DESCRIPTION_FILE,
   readDescription,
@@ -174,7 +174,7 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
     const gathered = await gather(plan, seals);
     const nodes = new Set(gathered.nodes.filter((id) => !gathered.partialNodes.includes(id)));
     const { completesUploads, copy, stream } = plan;
-    const clusterVersion = await clusterVersionOf(plan.nodes);
+    const version = await clusterVersionOf(plan.nodes);
     const layout = layoutOf(plan);
     const report = await rebuildMetadata({
       seals,
@@ -183,7 +183,7 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
       completesUploads,
       isReplicationScope,
       nowMs: systemClock.nowMs(),
-      clusterVersion,
+      version,
       goesBack: plan.goesBack,
       // The backup may have outdated definitions of the storage classes.
       layout: layout?.storageClasses && layout,
@@ -229,13 +229,16 @@ function streamNameOf({ copy, stream }: RebuildSources): string {
     : rebuiltStreamName(copy.summary);
 }
 
-/** Undefined if the upgrade was not finalized. Only the nodes of a finalized cluster describe their disks. */
-async function clusterVersionOf(nodes: readonly StoppedNode[]): Promise<number | undefined> {
-  const versions: number[] = [];
-  for (const { path, problem } of (await Promise.all(nodes.map(disksOf))).flat())
-    if (problem === undefined && pathExists(join(path, DESCRIPTION_FILE)))
-      versions.push((await intactDescription(path))?.clusterVersion ?? VERSION_4);
-  return versions.length === 0 ? undefined : Math.max(...versions);
+/** Undefined if no disk has a description, as below cluster version 4. */
+async function clusterVersionOf(nodes: readonly StoppedNode[]): Promise<VersionRecord | undefined> {
+  let highest: VersionRecord | undefined;
+  for (const { path, problem } of (await Promise.all(nodes.map(disksOf))).flat()) {
+    if (problem !== undefined || !pathExists(join(path, DESCRIPTION_FILE))) continue;
+    const { clusterVersion: version = VERSION_4, earlierVersion } = (await intactDescription(path)) ?? {};
+    const earlier = highest?.earlier ?? earlierVersion;
+    highest = { v: 1, version: Math.max(version, highest?.version ?? 0), ...(earlier && { earlier }) };
+  }
+  return highest;
 }
 
 /** The plan of the recovery reports a damaged one. */

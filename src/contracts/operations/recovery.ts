@@ -50,9 +50,7 @@ export const adminRecovery = operation('AdminRecovery', {
     provisional: flag('A recovery awaits acceptance.'),
     since: text(64, 'When it took place.').optional(),
     up_to: counter('Records up to this revision come from it.').optional(),
-    reported_by: counter(
-      'The node that has its report. Before cluster version 6, only that node knows which uploads are idle.',
-    ).optional(),
+    reported_by: counter('The node that has its report. ').optional(),
     sessions_ended: flag(
       'It has ended every session, and other sites notice it. False only if it has kept the stream before cluster version 6.',
     ).optional(),

@@ -13,7 +13,6 @@ import { isReplicationScope } from '../../auth/policy/key-scope.ts';
 import { MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
 import { getOrCreate } from '../../base/core/maps.ts';
 import { isoTimeMs } from '../../base/core/time-text.ts';
-import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import { serviceCaller } from '../../contracts/event-caller.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
@@ -26,6 +25,7 @@ import {
   idleName,
   isReplica,
   lastPartTime,
+  recordsReplicas,
 } from '../../objects/recovery/upload-outcomes.ts';
 import type { FeatureContext } from '../feature.ts';
 
@@ -60,7 +60,9 @@ export class ReopenedUploads {
   /** By bucket id. */
   readonly #hasReplicas = new Map<string, Promise<boolean>>();
 
-  /** `reportedIdle` has the names from this node's report, which is all there is before cluster version 6. */
+  /**
+   * `reportedIdle` has the names from this node's report, which is all that a recovery below version 6 left.
+   */
   constructor(stores: Stores, recovery: ProvisionalRecovery, reportedIdle: readonly string[]) {
     this.#reportedIdle = new Set(reportedIdle);
     this.#stores = stores;
@@ -191,24 +193,29 @@ export class ReopenedUploads {
     const isVersioned = bucket.versioning !== undefined;
     if (other !== undefined && !isOlder && !isVersioned) return NEWER_OBJECT;
     if (leftOpen !== undefined) return LEFT_OPEN[leftOpen];
-    const doubt = await this.#doubtAbout(bucket, parts);
+    const doubt = await this.#doubtAbout(bucket, upload, parts);
     return doubt ?? (isOlder ? `it would ${isVersioned ? 'hide' : 'replace'} an older object` : undefined);
   }
 
-  async #doubtAbout(bucket: BucketRecord, parts: readonly PartRecord[]): Promise<string | undefined> {
+  async #doubtAbout(
+    bucket: BucketRecord,
+    upload: UploadRecord,
+    parts: readonly PartRecord[],
+  ): Promise<string | undefined> {
     const gap = parts.findIndex(({ number }, at) => number !== at + 1);
     if (gap >= 0) return `part ${gap + 1} is missing`;
     if (isoTimeMs(lastPartTime(parts)) > isoTimeMs(this.#recovery.since))
       return 'a part is dated after the recovery, so its client may still be uploading';
-    return (await this.#mayHaveUnrecordedReplicas(bucket))
+    return (await this.#mayBeUnrecordedReplica(bucket, upload))
       ? 'its bucket has replicas, so it may be one'
       : undefined;
   }
 
   /** It looks only at the first versions of the bucket. */
-  async #mayHaveUnrecordedReplicas(bucket: BucketRecord): Promise<boolean> {
+  async #mayBeUnrecordedReplica(bucket: BucketRecord, upload: UploadRecord): Promise<boolean> {
     const { metadata, objects } = this.#stores;
-    if (metadata.members.clusterVersion >= VERSION_6 || bucket.versioning === undefined) return false;
+    if (recordsReplicas(upload, metadata.members.versionRecord) || bucket.versioning === undefined)
+      return false;
     return getOrCreate(this.#hasReplicas, bucket.id, async () => {
       const query = { prefix: '', delimiter: '', keyMarker: '', versionMarker: '', limit: PAGE_ROWS };
       const listed = await objects.listVersions({ bucket, ...query });

@@ -139,7 +139,7 @@ function withReleases({ recovery }: FeatureContext, table: OperationTable): Oper
     },
     AdminErasure: async (call) => {
       const reply = await table.AdminErasure(call);
-      if (call.parameters['action'] === 'resume') await recovery.resumeMoves();
+      if (call.parameters['action'] === 'resume') await recovery.release('protection');
       return reply;
     },
   };

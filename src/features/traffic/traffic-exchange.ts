@@ -42,6 +42,18 @@ type RepairTotals = Pick<ShardRepairTotals, 'rebuiltBytes' | 'movedBytes' | 'fai
 
 const NO_REPAIRS: RepairTotals = { rebuiltBytes: 0, movedBytes: 0, failures: 0 };
 
+/** Listens until every running node has sent a sample. Resolves with those that do not support `version`. */
+export async function sendersBelow(version: number, { control, clock }: Bus): Promise<readonly NodeId[]> {
+  const senders = new Set<NodeId>();
+  const listening = SAMPLES.listen(control, (node, _samples, { headers }) => {
+    if (Number(headers?.get(VERSION_HEADER)) >= version) senders.delete(node);
+    else senders.add(node);
+  });
+  await clock.sleep(SAMPLE_MS + SETTLED_MS);
+  listening.unsubscribe();
+  return [...senders];
+}
+
 export class TrafficExchange {
   /** Counts the requests that clients send to this node, over HTTP and NATS. */
   readonly meter = new TrafficMeter();

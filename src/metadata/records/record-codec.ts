@@ -11,7 +11,7 @@
 import { withFormatVersion } from '../../contracts/blob-origin.ts';
 import { settings } from '../../contracts/bucket-settings.ts';
 import { clusterFields, machineFields, type ClusterRecord } from '../../contracts/cluster-record.ts';
-import type { VersionRecord } from '../../contracts/cluster-version.ts';
+import { earlierVersionFields, type VersionRecord } from '../../contracts/cluster-version.ts';
 import { forkFields } from '../../contracts/forks.ts';
 import { iamIdentityFields } from '../../contracts/iam.ts';
 import { keyDerivationFields } from '../../contracts/key-derivation.ts';
@@ -297,7 +297,11 @@ export const decodeSuccession = (bytes: Uint8Array) =>
 export const decodeTruncation = (bytes: Uint8Array) =>
   (decode('truncation', fields({ upTo: count }, {}), bytes) as TruncationRecord).upTo;
 export const decodeVersion = (bytes: Uint8Array) =>
-  decode('cluster version', fields({ version: count }, { finalizedMs: count }), bytes) as VersionRecord;
+  decode(
+    'cluster version',
+    fields({ version: count }, { finalizedMs: count, earlier: earlierVersionFields }),
+    bytes,
+  ) as VersionRecord;
 export const decodeFloor = (bytes: Uint8Array) =>
   (decode('floor', fields({ floor: count }, {}), bytes) as FloorRecord).floor;
 

@@ -5,12 +5,9 @@
 //   H1. The record is stored before any node serves the recovered metadata, and acceptance leaves it alone.
 //   H2. The id is random, because a counter would go back with its backup.
 //   H3. `sinceMs` exceeds that of the history which the recovered metadata had, whatever the clock says.
-//   H4. Nothing is written below cluster version 6. view/history-notes.ts then answers from the succession
-//       record, which changes only if the stream is replaced.
 
 import { DAY_MS } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import { parsed } from '../../contracts/stored-fields.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { historyFields } from '../records/kinds.ts';
@@ -26,20 +23,15 @@ export interface HistoryParts extends Pick<Runtime, 'clock' | 'random'> {
   readonly view: View;
 }
 
-export interface Writing {
-  /** That of the stream, which the view may not have reached. */
-  readonly clusterVersion: number;
-  /** `absent` in a new stream, where a note can only come from an interrupted attempt, and stays. */
-  readonly expected: 'absent' | 'any';
-}
+/** `absent` in a new stream, where a note can only come from an interrupted attempt, and stays. */
+export type FirstOrAny = 'absent' | 'any';
 
 /** Records up to the revision `upTo` are of the earlier history. */
 export async function beginHistory(
   { log, view, clock, random }: HistoryParts,
   upTo: number,
-  { clusterVersion, expected }: Writing,
+  expected: FirstOrAny,
 ): Promise<void> {
-  if (clusterVersion < VERSION_6) return;
   const last = await log.last(HISTORY_SUBJECT);
   // Another node has recorded the same recovery since this one read the position.
   if (last !== undefined && last.sequence > upTo) return;

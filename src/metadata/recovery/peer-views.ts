@@ -9,6 +9,7 @@ import { json, PeerEndpoint, plainText, type Subscription } from '../../net/bus/
 import { count, fields, flag, text, type TypeOf } from '../../contracts/stored-fields.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
+import { recoveryFields } from './provisional-recovery.ts';
 
 const storedFields = fields(
   {
@@ -34,6 +35,8 @@ const storedFields = fields(
     isRecovered: flag,
     /** It restores the stream in this start, and so marks the recovery itself. */
     isRestoring: flag,
+    /** The mark of a provisional recovery that only this node has (node/migrations/recovery-mark.ts). */
+    mark: recoveryFields,
   },
 );
 

@@ -3,11 +3,10 @@
 //
 // Invariant: the mark is stored before any node serves the recovered metadata. Only acceptance removes it.
 
-import { VERSION_5 } from '../../contracts/cluster-version.ts';
 import { count, fields, list, text, type TypeOf } from '../../contracts/stored-fields.ts';
 import { encodeJson } from '../records/record-codec.ts';
 import { recordKind, SINGLE } from '../records/record-kind.ts';
-import { beginHistory, type HistoryParts, type Writing } from './history.ts';
+import { beginHistory, type HistoryParts, type FirstOrAny } from './history.ts';
 
 export const recoveryFields = fields(
   {
@@ -36,23 +35,16 @@ export const RECOVERY = recordKind({
 
 export const RECOVERY_SUBJECT = RECOVERY.subject(SINGLE);
 
-export interface MarkingParts extends HistoryParts {
-  /** Keeps the mark on this node instead, before cluster version 5. */
-  readonly markLocally?: ((recovery: ProvisionalRecovery) => Promise<void>) | undefined;
-}
-
 /**
  * Replaces the mark of an earlier recovery, and with it the steps that were released. Also begins a new
  * history, which outlasts the mark.
  */
 export async function markProvisional(
-  parts: MarkingParts,
+  parts: HistoryParts,
   facts: Omit<ProvisionalRecovery, 'v' | 'released'>,
-  writing: Writing,
+  expected: FirstOrAny,
 ): Promise<void> {
   const recovery = { v: 1, ...facts } as const;
-  const { clusterVersion, expected } = writing;
-  if (clusterVersion < VERSION_5) await parts.markLocally?.(recovery);
-  else await parts.log.commit({ subject: RECOVERY_SUBJECT, record: encodeJson(recovery), expected });
-  await beginHistory(parts, facts.upTo, writing);
+  await parts.log.commit({ subject: RECOVERY_SUBJECT, record: encodeJson(recovery), expected });
+  await beginHistory(parts, facts.upTo, expected);
 }

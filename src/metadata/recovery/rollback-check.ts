@@ -19,13 +19,9 @@ import { parsed } from '../../contracts/stored-fields.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { METADATA_STREAM } from '../subjects.ts';
 import type { View } from '../view/view.ts';
+import type { HistoryParts } from './history.ts';
 import { askPeer, type NodeState, type StoredData } from './peer-views.ts';
-import {
-  markProvisional,
-  RECOVERY_SUBJECT,
-  recoveryFields,
-  type MarkingParts,
-} from './provisional-recovery.ts';
+import { markProvisional, RECOVERY_SUBJECT, recoveryFields } from './provisional-recovery.ts';
 import {
   awaitedPeers,
   behindText,
@@ -59,7 +55,7 @@ export interface RollbackPlan {
   readonly onWaiting: (reason: string) => void;
 }
 
-export interface RollbackParts extends MarkingParts, Pick<Runtime, 'logger'> {
+export interface RollbackParts extends HistoryParts, Pick<Runtime, 'logger'> {
   readonly plan: RollbackPlan;
   readonly connection: BusConnection;
   readonly admin: Pick<StreamAdmin, 'state'>;
@@ -141,7 +137,7 @@ export class RollbackCheck {
   }
 
   async #mark(stream: StreamState): Promise<void> {
-    const { log, view, clock } = this.#parts;
+    const { log, clock } = this.#parts;
     // The report of a recovery that is not accepted yet still applies.
     const earlier = await log.last(RECOVERY_SUBJECT);
     const reportedBy = parsed(recoveryFields, earlier?.payload)?.reportedBy;
@@ -149,7 +145,7 @@ export class RollbackCheck {
     await markProvisional(
       this.#parts,
       { since, upTo: stream.lastSequence, ...(reportedBy !== undefined && { reportedBy }) },
-      { clusterVersion: Math.max(view.decoded.clusterVersion, stream.clusterVersion ?? 0), expected: 'any' },
+      'any',
     );
   }
 

@@ -23,12 +23,12 @@ import { decodeSuccession, encodeRecord } from '../records/record-codec.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT, TRUNCATION_SUBJECT } from '../subjects.ts';
 import { HISTORY_SUBJECT } from '../view/history-notes.ts';
 import type { View } from '../view/view.ts';
-import { beginHistory } from './history.ts';
-import { markProvisional, RECOVERY_SUBJECT, type MarkingParts } from './provisional-recovery.ts';
+import { beginHistory, type HistoryParts } from './history.ts';
+import { markProvisional, RECOVERY_SUBJECT } from './provisional-recovery.ts';
 
 const REBUILT_FROM_COPY = /^(?<stream>.+), rebuilt from a copy at change (?<applied>\d+)$/;
 
-export interface SuccessionParts extends MarkingParts {
+export interface SuccessionParts extends HistoryParts {
   /** The log of the new stream. It must not compare sequences with the position of the view. */
   readonly log: Pick<MetadataLog, 'commit' | 'last'>;
   readonly view: View;
@@ -181,9 +181,8 @@ async function settleHistory(
   const { view, reportedBy, isCarriedOver = false, isForming = false } = parts;
   if (isCarriedOver && isForming && viewOriginOf(view).stream === view.stream)
     return view.decoded.history?.id ?? '';
-  const writing = { clusterVersion: view.decoded.clusterVersion, expected: 'absent' } as const;
-  if (isCarriedOver) await beginHistory(parts, facts.upTo, writing);
-  else await markProvisional(parts, { ...facts, ...(reportedBy !== undefined && { reportedBy }) }, writing);
+  if (isCarriedOver) await beginHistory(parts, facts.upTo, 'absent');
+  else await markProvisional(parts, { ...facts, ...(reportedBy !== undefined && { reportedBy }) }, 'absent');
   return facts.since;
 }
 

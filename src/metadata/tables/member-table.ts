@@ -6,7 +6,7 @@
 // member that returns at its old address after a restore of the metadata: no node may be left to accept it.
 
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
-import { POSITIONS_CAPABILITY } from '../../contracts/cluster-version.ts';
+import { POSITIONS_CAPABILITY, type VersionRecord } from '../../contracts/cluster-version.ts';
 import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
@@ -65,13 +65,7 @@ export function memberTable(parts: TableParts, disclosures: Pick<Disclosures, 'j
      * Forgets a member, so that its id may come back with another key. False when there is none, or it has
      * just changed.
      */
-    forget: async (id: NodeId): Promise<boolean> => {
-      const subject = nodeSubject(id);
-      const last = await read(subject);
-      if (last === undefined) return false;
-      const outcome = await log.commit({ subject, record: undefined, expected: { revision: last.revision } });
-      return outcome.kind === 'committed';
-    },
+    forget: (id: NodeId): Promise<boolean> => forgetMember(parts, id),
 
     /** By id, from the local view. */
     list: (): readonly NodeRecord[] => view.decoded.nodes(),
@@ -79,6 +73,11 @@ export function memberTable(parts: TableParts, disclosures: Pick<Disclosures, 'j
     /** The stored cluster version as of the local view, or 0 if there is none. `onChange` reports it. */
     get clusterVersion(): number {
       return view.decoded.clusterVersion;
+    },
+
+    /** As of the local view; undefined if there is none. */
+    get versionRecord(): VersionRecord | undefined {
+      return view.decoded.version?.record;
     },
 
     /** Whether the formats of cluster version 4 may be written. Later formats depend on `clusterVersion`. */
@@ -142,6 +141,14 @@ async function changeMember(
   edit: (last: Versioned<NodeRecord> | undefined) => Promise<NodeRecord | undefined>,
 ): Promise<void> {
   await compareAndSet(storedAt(parts, nodeSubject(id), decodeNode, `the record of node ${id}`), edit);
+}
+
+async function forgetMember({ log, read }: TableParts, id: NodeId): Promise<boolean> {
+  const subject = nodeSubject(id);
+  const last = await read(subject);
+  if (last === undefined) return false;
+  const outcome = await log.commit({ subject, record: undefined, expected: { revision: last.revision } });
+  return outcome.kind === 'committed';
 }
 
 function withPositions(record: NodeRecord): NodeRecord {

@@ -12,7 +12,12 @@
 //       stream do, get it again.
 
 import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
-import { CLUSTER_VERSION, requireKnownVersion, type VersionRecord } from '../../contracts/cluster-version.ts';
+import {
+  CLUSTER_VERSION,
+  MINIMUM_VERSION,
+  requireKnownVersion,
+  type VersionRecord,
+} from '../../contracts/cluster-version.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { Task } from '../../base/platform/task.ts';
@@ -40,17 +45,21 @@ export class VersionKeeper {
   async open(): Promise<void> {
     const { decoded } = this.#parts.view;
     requireKnownVersion(decoded.version?.record.version, 'the metadata');
-    if (!decoded.isFinalized && (await this.#isNew())) await this.#store();
+    if (decoded.version === undefined && (await this.#isNew()))
+      await this.#store({ v: 1, version: CLUSTER_VERSION });
+    await this.#keepSettings();
+  }
+
+  /** The caller has checked that every node supports the minimum version. It can be repeated. */
+  async raise(): Promise<void> {
+    await this.#raiseTo(MINIMUM_VERSION);
     await this.#keepSettings();
   }
 
   /** The caller has checked that every node runs this release. It can be repeated. */
   async finalize(): Promise<void> {
-    const { view, admin, clock } = this.#parts;
-    // The age of early role keys counts from `finalizedMs`, so a later upgrade must not move that time.
-    if (!this.#isCurrent())
-      await this.#store(view.decoded.version?.record ?? { finalizedMs: Math.round(clock.nowMs()) });
-    await admin.recordClusterVersion(METADATA_STREAM, CLUSTER_VERSION);
+    await this.#raiseTo(CLUSTER_VERSION);
+    await this.#parts.admin.recordClusterVersion(METADATA_STREAM, CLUSTER_VERSION);
   }
 
   /** Keeps V3 until `signal` fires. It sends no request while the settings are right. */
@@ -65,8 +74,20 @@ export class VersionKeeper {
     }).run();
   }
 
-  #isCurrent(): boolean {
-    return this.#parts.view.decoded.clusterVersion >= CLUSTER_VERSION;
+  async #raiseTo(version: number): Promise<void> {
+    const { view, clock, logger } = this.#parts;
+    const from = view.decoded.clusterVersion;
+    if (from >= version) return;
+    const nowMs = Math.round(clock.nowMs());
+    // The age of early role keys counts from `finalizedMs`, so a later upgrade must not move that time.
+    const before: Partial<VersionRecord> = view.decoded.version?.record ?? { finalizedMs: nowMs };
+    await this.#store({
+      ...before,
+      v: 1,
+      version,
+      earlier: before.earlier ?? { version: from, untilMs: nowMs },
+    });
+    logger.info('the cluster version is raised', { from, version });
   }
 
   async #isNew(): Promise<boolean> {
@@ -78,21 +99,18 @@ export class VersionKeeper {
     return true;
   }
 
-  async #store({ finalizedMs }: Pick<VersionRecord, 'finalizedMs'> = {}): Promise<void> {
+  async #store(record: VersionRecord): Promise<void> {
     const { view, catchUp } = this.#parts;
     const stored = view.decoded.version;
     await commitAndAwaitView(this.#parts, {
       subject: VERSION_SUBJECT,
-      record: encodeRecord({
-        v: 1,
-        version: CLUSTER_VERSION,
-        ...(finalizedMs !== undefined && { finalizedMs }),
-      }),
+      record: encodeRecord(record),
       expected: stored === undefined ? 'absent' : { revision: stored.revision },
     });
+    const isStored = (): boolean => view.decoded.clusterVersion >= record.version;
     // After a conflict, another node has stored it.
-    if (!this.#isCurrent()) await catchUp();
-    if (!this.#isCurrent())
+    if (!isStored()) await catchUp();
+    if (!isStored())
       throw new PredastoreError('metadata-unavailable', 'the cluster version could not be stored');
   }
 

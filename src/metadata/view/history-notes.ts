@@ -1,8 +1,8 @@
 // Keeps in memory when the history of the metadata last changed. recovery/history.ts records that.
 //
 // A store without the record answers from its succession record, which every restore of the stream has
-// written. That covers the cluster versions below 6, to which a backup can return, and the recoveries of
-// earlier releases. Neither an upgrade nor its finalization writes the record, so neither changes the answer.
+// written. That covers the recoveries below cluster version 6. Raising the version does not write the record,
+// so it does not change the answer.
 
 import { HISTORY, type History } from '../records/kinds.ts';
 import { decodeSuccession } from '../records/record-codec.ts';

@@ -1,4 +1,5 @@
-// Opens this node's metadata plane, and starts the task that maintains the replicas of the streams.
+// Opens this node's metadata plane, migrates it, and starts the task that maintains the replicas of the
+// streams.
 
 import { readFile, rm } from 'node:fs/promises';
 import type { Bus } from '../../net/bus/connection.ts';
@@ -30,7 +31,9 @@ import { natsServers, replicaNotices, streamReplicas } from '../../cluster/nats-
 import { BACKLOG_STREAM } from '../../features/webhooks/backlog-stream.ts';
 import { keepStreamReplicas } from '../../cluster/members/replica-keeper.ts';
 import { WEBHOOKS } from '../../features/webhooks/webhook-records.ts';
+import { askOverBus } from '../../cluster/health/observe.ts';
 import { FEATURE_RECORDS } from '../features.ts';
+import { migrate } from '../migrations/migrations.ts';
 
 /**
  * The stream keeps so many times as much for who is behind: a whole view is long on its way over a bad link,
@@ -75,7 +78,10 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     },
     recordKinds: FEATURE_RECORDS,
     ...recoveryOptions,
-    markLocally: (provisional) => plan.maintenanceState.update({ provisional }),
+    localMark: () => {
+      const mark = plan.maintenanceState.notes.provisional;
+      return mark === undefined ? {} : { mark };
+    },
     onRestore: async (upTo) => {
       await restoreCarriedStreams({ connection: bus.control, directory: natsServer }, runtime);
       await resumePublisherAt(leases, self, upTo, recoveryOptions.isCarriedOver);
@@ -117,6 +123,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     await discardCarriedStreams(natsServer);
     await rm(restoreMarker, { force: true });
   }
+  await migrateOrClose(plan, plane, runtime);
   // External NATS servers need to grant access to a later stream only once it can exist.
   const streams = (): readonly string[] =>
     ownStreams(plane.members.isFinalized).filter(
@@ -126,6 +133,24 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
   if (streamReplicas(config) > 1)
     supervise(keepStreamReplicas(kept, runtime), runtime.logger, 'keeping stream replicas');
   return plane;
+}
+
+async function migrateOrClose(plan: MetadataPlan, metadata: MetadataPlane, runtime: Runtime): Promise<void> {
+  const { layout, bus, rollback, recovery } = plan;
+  const parts = {
+    ...plan,
+    metadata,
+    removed: layout.record?.removed ?? [],
+    ask: askOverBus(bus),
+    maySkipSilent: async () => recovery?.hasLostNodes === true || (await rollback.startsAlone()),
+    onWaiting: rollback.onWaiting,
+  };
+  try {
+    if (!(await metadata.status()).fenced) await migrate(parts, runtime);
+  } catch (error) {
+    await metadata.close();
+    throw error;
+  }
 }
 
 async function recoveryOptionsOf({ self, layout, rollback, recovery, restoreMarker }: MetadataPlan) {

@@ -1,8 +1,8 @@
 // Persists maintenance state in one small file of the data directory: the scrub checkpoint, and the identity
 // of the metadata stream under which this node's shards were written.
 //
-// Before cluster version 5, the mark of a provisional recovery is appended to that identity. Earlier releases
-// then see another stream, and keep their orphans too.
+// Below cluster version 5, the mark of a provisional recovery was appended to that identity. It stays there
+// until node/migrations/recovery-mark.ts has stored it in the metadata.
 //
 // If the file is lost, scrubbing starts over, and the orphan collector adopts the current stream only if no
 // unreferenced shard is older than that stream.

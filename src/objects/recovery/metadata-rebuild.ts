@@ -39,7 +39,7 @@
 
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
-import { VERSION_6 } from '../../contracts/cluster-version.ts';
+import type { VersionRecord } from '../../contracts/cluster-version.ts';
 import type { BucketRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import { assert } from '../../base/core/assert.ts';
 import { NULL_VERSION, versionIdBytes, writeTimeMs, type WriteId } from '../../base/core/ids.ts';
@@ -77,7 +77,7 @@ import { NameList, type NamedKeys } from './name-list.ts';
 import { keepReplacedObjects, type KeptOriginals } from './replaced-objects.ts';
 import type { SnapshotsReport } from './snapshot-loader.ts';
 import { StreamReplay, type TruncatedStream } from './stream-replay.ts';
-import { guessedObject, IdleUploads, isReplica } from './upload-outcomes.ts';
+import { guessedObject, IdleUploads, isReplica, recordsReplicas } from './upload-outcomes.ts';
 import { ViewFiller } from './view-filler.ts';
 import { WriteFates } from './write-fates.ts';
 import { CLOCK_SLACK_MS, withAscendingIds, type WriteOrder } from './write-order.ts';
@@ -115,8 +115,8 @@ export interface RebuildPlan {
   readonly isReplicationScope: (policy: string) => boolean;
   /** A date after this time was made by a wrong clock. */
   readonly nowMs: number;
-  /** As the disks show it. Absent: the upgrade was not finalized. */
-  readonly clusterVersion?: number | undefined;
+  /** As the disks show it. Absent: they have no descriptions. */
+  readonly version?: VersionRecord | undefined;
   /** Replaces the cluster record of the backup. */
   readonly layout?: ClusterRecord | undefined;
 }
@@ -256,7 +256,7 @@ class MetadataRebuild {
   };
   #replay: StreamReplay | undefined;
   readonly #idle: IdleUploads;
-  /** The ids of the buckets in which an upload may be a replica that does not say so. */
+  /** The ids of the buckets that have replicas. */
   readonly #destinations = new Set<string>();
   /** For each key that has readable parts, by its subject: the ids of its uploads. */
   readonly #uploads = new Map<string, readonly string[]>();
@@ -281,10 +281,9 @@ class MetadataRebuild {
   }
 
   async run(): Promise<RebuildReport> {
+    const { version, stream, copy, layout } = this.#plan;
     // The version in a backup replaces this one, so that a later one is still refused.
-    const { clusterVersion: version } = this.#plan;
-    if (version !== undefined) await this.#filler.put(VERSION_SUBJECT, encodeRecord({ v: 1, version }));
-    const { stream, copy, layout } = this.#plan;
+    if (version !== undefined) await this.#filler.put(VERSION_SUBJECT, encodeRecord(version));
     this.#replay = stream && (await StreamReplay.open(stream, copy?.summary, this.#plan));
     await this.#copied?.load();
     if (copy !== undefined) this.#fates.findEnded(copy);
@@ -364,18 +363,8 @@ class MetadataRebuild {
     const { deleted, replaced: replacedSince } = this.#copied.fates();
     const { droppedParts, droppedVersions, unreadable, unproven } = this.#copied;
     const told = { deleted, unreadable, unproven, undecided: this.#undecided, early: this.#early };
-    const copied = {
-      path,
-      node,
-      takenMs,
-      stream,
-      applied,
-      records,
-      replacedSince,
-      droppedVersions,
-      droppedParts,
-      leftOut: this.#fates.leftOut,
-    };
+    const file = { path, node, takenMs, stream, applied, records };
+    const copied = { ...file, replacedSince, droppedVersions, droppedParts, leftOut: this.#fates.leftOut };
     return { ...counts, copied: { ...copied, ...told, snapshots: this.#copied.snapshots.report() } };
   }
 
@@ -548,11 +537,10 @@ class MetadataRebuild {
   }
 
   #findUploads(): void {
-    const isUnrecorded = this.#plan.view.decoded.clusterVersion < VERSION_6;
     for (const group of this.#plan.seals.groups()) {
       const { bucket, key, upload } = group[0]?.sealed ?? {};
       if (bucket === undefined || key === undefined) continue;
-      if (isUnrecorded && group.flatMap(objectOf).some(({ replication }) => replication === 'REPLICA'))
+      if (group.flatMap(objectOf).some(({ replication }) => replication === 'REPLICA'))
         this.#destinations.add(bucket);
       if (upload === undefined) continue;
       const isOpen = this.#plan.view.recordAt(uploadSubject(bucket, upload, key)) !== undefined;
@@ -575,10 +563,16 @@ class MetadataRebuild {
       guess.versionId === undefined
         ? current === undefined && uploads.length <= 1
         : current === undefined || uploads.includes(current.upload ?? '') || byAge(guess, current) < 0;
-    const isAllowed = hidesNothing && !this.#destinations.has(bucketId);
+    const isAllowed = hidesNothing && !this.#mayBeReplica(bucketId, upload);
     (isAllowed ? this.#guesses.guessed : this.#guesses.leftOpen).add(this.#nameOf(bucketId, key));
     if (isAllowed) await this.#restoreKey(bucketId, key, [guess]);
     return isAllowed;
+  }
+
+  #mayBeReplica(bucketId: string, upload: UploadRecord): boolean {
+    return (
+      this.#destinations.has(bucketId) && !recordsReplicas(upload, this.#plan.view.decoded.version?.record)
+    );
   }
 
   #recordAt<T>(subject: string, decode: (bytes: Buffer) => T): T | undefined {

@@ -13,7 +13,7 @@ import { createHash } from 'node:crypto';
 import { composeVersionId } from '../../base/core/ids.ts';
 import { MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
 import { isoTimeMs } from '../../base/core/time-text.ts';
-import { VERSION_5, VERSION_6 } from '../../contracts/cluster-version.ts';
+import { VERSION_5, VERSION_6, type VersionRecord } from '../../contracts/cluster-version.ts';
 import type { AccessKeyRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import { parsed } from '../../contracts/stored-fields.ts';
 import { encodeRecord } from '../../metadata/records/record-codec.ts';
@@ -31,6 +31,17 @@ import { CLOCK_SLACK_MS, UPLOAD_BYTES_PER_MS } from './write-order.ts';
 const IDLE_MS = 60_000;
 const PAGE_ROWS = 500;
 
+/**
+ * The lowest cluster version at which something with this date may have been written. It shows which facts
+ * an upload or a part would have recorded.
+ */
+function versionAt(date: string, record: VersionRecord | undefined): number {
+  const { version = 0, earlier } = record ?? {};
+  return earlier !== undefined && Date.parse(date) < earlier.untilMs + CLOCK_SLACK_MS
+    ? earlier.version
+    : version;
+}
+
 /** An upload from before cluster version 6 does not record that it is a replica, but names its access key. */
 export function isReplica(
   { replicaModified, initiator = '' }: UploadRecord,
@@ -40,6 +51,11 @@ export function isReplica(
   if (replicaModified !== undefined) return true;
   const policy = accessKey(initiator.slice(initiator.lastIndexOf('/') + 1))?.policy;
   return policy !== undefined && isReplicationScope(policy);
+}
+
+/** Whether the upload would say so if it were a replica. */
+export function recordsReplicas({ initiated }: UploadRecord, version: VersionRecord | undefined): boolean {
+  return versionAt(initiated, version) >= VERSION_6;
 }
 
 export function lastPartTime(parts: readonly PartRecord[]): string {
@@ -95,7 +111,7 @@ export class IdleUploads {
 
   isIdle(upload: UploadRecord, parts: readonly PartRecord[]): boolean {
     // Before cluster version 5, the view does not show whether an earlier recovery has reopened the upload.
-    if (this.#view.decoded.clusterVersion < VERSION_5) return false;
+    if (this.#versionAt(upload.initiated) < VERSION_5) return false;
     const { sourceMs, isDecided } = this.#evidence();
     const wasOpenBefore = isoTimeMs(upload.initiated) < this.#reopenedMs() + CLOCK_SLACK_MS;
     if (wasOpenBefore && upload.idleAfter !== lastPartTime(parts)) return false;
@@ -106,7 +122,7 @@ export class IdleUploads {
 
   /**
    * Records the result for every open upload, and returns the idle ones. Call it when the view has all
-   * records. Before cluster version 6, only the report has the result.
+   * records.
    */
   async record(filler: ViewFiller): Promise<NamedKeys> {
     const idle = new NameList();
@@ -118,7 +134,7 @@ export class IdleUploads {
         );
         const idleAfter = parts.length > 0 && this.isIdle(upload, parts) ? lastPartTime(parts) : undefined;
         if (idleAfter !== undefined) idle.add(idleName(bucket.name, upload, parts));
-        if (idleAfter === upload.idleAfter || (idleAfter !== undefined && !this.#isVersion6)) continue;
+        if (idleAfter === upload.idleAfter) continue;
         await filler.put(
           uploadSubject(bucket.id, upload.id, upload.key),
           encodeRecord({ ...upload, idleAfter }),
@@ -136,13 +152,13 @@ export class IdleUploads {
     return earlier.reportedBy === undefined ? Math.min(sinceMs, this.#evidence().restoredMs) : sinceMs;
   }
 
-  get #isVersion6(): boolean {
-    return this.#view.decoded.clusterVersion >= VERSION_6;
+  #versionAt(date: string): number {
+    return versionAt(date, this.#view.decoded.version?.record);
   }
 
   /** A part is dated by its start. Before cluster version 6, a slow one does not record its arrival. */
   #arrivalMs({ modified, arrived = modified, size }: PartRecord): number {
-    return isoTimeMs(arrived) + (this.#isVersion6 ? 0 : size / UPLOAD_BYTES_PER_MS);
+    return isoTimeMs(arrived) + (this.#versionAt(modified) >= VERSION_6 ? 0 : size / UPLOAD_BYTES_PER_MS);
   }
 
   *#uploadsIn(bucketId: string): Generator<UploadRecord> {

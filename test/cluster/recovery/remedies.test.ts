@@ -305,10 +305,7 @@ test('an upgrade that is not finalized', async () => {
   try {
     const machine = machines.add();
     await machine.init();
-    const disk = join(machine.directory, 'disk');
-    await mkdir(disk);
-    await machine.json('disk', 'add', disk);
-    // Earlier releases have no version record.
+    // A running node raises no version, so this looks like an upgrade to a later one.
     const bus = await nodeBusOf(clusterAccess({ flags: { 'config-dir': machine.configDir } }));
     const deletion = { subject: VERSION_SUBJECT, payload: new Uint8Array(), messageId: 'deletion' };
     await new StreamClient(bus.control, METADATA_STREAM).append(deletion, 5_000).finally(() => bus.close());
@@ -317,9 +314,7 @@ test('an upgrade that is not finalized', async () => {
         expect.objectContaining({ message: 'Upgrade: not finalized.' }),
       );
       expect(await run('predastore upgrade status')).toContain('predastore upgrade finalize');
-      await followRemedy(machine, 'status', 'No other disk mirrors the metadata', (inner) =>
-        inner.run('predastore upgrade finalize'),
-      );
+      await run('predastore upgrade finalize');
     });
   } finally {
     await machines.close();

@@ -59,7 +59,7 @@ test.each([4, 5, 6])(
     expect([second.id === first.id, second.sinceMs > first.sinceMs]).toEqual([false, true]);
     expect(second.upTo).toBe(opened.plane.lineage.restoredUpTo);
     expect(opened.plane.revokedSessions.epoch()).toBe(second.id);
-    expect((await opened.plane.records(HISTORY).read('')) !== undefined).toBe(version === 6);
+    expect(await opened.plane.records(HISTORY).read('')).toMatchObject({ id: second.id });
     await opened.plane.version.finalize();
     expect(await restart()).toEqual(second);
     expect(await restore(FORMING)).toMatchObject({ id: second.id, sinceMs: second.sinceMs });

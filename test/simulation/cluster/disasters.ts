@@ -7,7 +7,7 @@ import { needing, type Action, type Context } from './context.ts';
 import { failViewForGood } from './damage/bad-sectors.ts';
 import { cutPower, endOutages, loseShardDisk, LOSSES, loseWhileOff, mirrorsOf } from './faults.ts';
 import { DATA_DIRECTORY, type Host } from './host.ts';
-import { checkRecovery, isFinalized } from './follow-recovery.ts';
+import { checkRecovery } from './follow-recovery.ts';
 import { recoverWithOutages } from './recovery-outages.ts';
 import { asksForRecovery } from './recovery-steps.ts';
 import { SECOND_CLASS, type Shape } from './shapes.ts';
@@ -266,8 +266,6 @@ async function loseEveryBackup(context: Context): Promise<void> {
     for (const path of [DATA_DIRECTORY, ...host.disks].flatMap((disk) => host.machine.files.filesBelow(disk)))
       if (basename(path) === DESCRIPTION_FILE) loseWhileOff({ ...context, host }, path);
   await recoverWithOutages(context);
-  if (keepsDescriptions && !(await isFinalized(site)))
-    throw new Violation('the rebuild has lowered the cluster version, although the disks had it');
 }
 
 /** Takes a backup. The result puts it back while the machines are off, and returns the options of `recover`. */

@@ -37,9 +37,7 @@ export async function checkRecovery({ site, operator, clients }: Context): Promi
   const report = await operator.recovery.readReport();
   if ((await clients.do(({ observer }) => observer.hasLostChange())) && !prints(report, 'recovery accept'))
     throw new Violation('an acknowledged change is lost, but the recovery is not provisional');
-  await operator.recovery.follow(report, 'upgrade finalize');
-  if (!(await isFinalized(site)))
-    throw new Violation('the recovery has lowered the cluster version, and its report names no remedy');
+  if (!(await isFinalized(site))) throw new Violation('the recovery has lowered the cluster version');
   await clients.observe();
   await clients.check();
   return report;
@@ -67,7 +65,7 @@ export async function followRecovery(context: Context): Promise<void> {
   await compare();
 }
 
-export async function isFinalized(site: Site): Promise<boolean> {
+async function isFinalized(site: Site): Promise<boolean> {
   return JSON.parse((await site.insist('upgrade', 'status', '--json')).stdout).state === 'finalized';
 }
 

@@ -8,7 +8,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
-import { PutObjectCommand, RenameObjectCommand } from '@aws-sdk/client-s3';
+import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { expect } from '@jest/globals';
 import type { Machine } from '../machines.ts';
 import { until } from '../until.ts';
@@ -287,10 +287,6 @@ export async function upgradeIsRolledBack(site: Deployment, verdict): Promise<vo
         machine.release = release;
         await machine.start();
         await site.health(undefined, machine);
-        const isMixed = site.members.some((other) => other.release !== undefined);
-        if (isMixed && release === undefined)
-          expect((await machine.predastore('upgrade', 'finalize')).code).not.toBe(0);
-        if (release === undefined && machine === site.first) await expectNewFeaturesRefused(site);
       }
       await site.ledger.write(site.first.s3(5));
       await site.expectIntact([site.first]);
@@ -301,38 +297,5 @@ export async function upgradeIsRolledBack(site: Deployment, verdict): Promise<vo
     await Promise.all(writers);
   }
   expect(acknowledged).toBeGreaterThan(site.members.length);
-  await useNewFeaturesOnOldData(site);
   await site.expectRecovered(verdict);
-}
-
-/** The first machine runs this release, and the upgrade is not finalized. No release may change an object. */
-export async function expectNewFeaturesRefused(site: Deployment): Promise<void> {
-  for (const command of [`class set ${SECOND_CLASS} --kind hdd --copies 1`, 'disk set 1 --kind hdd']) {
-    const { code, stderr } = await site.first.predastore(...command.split(' '));
-    expect({ code, stderr }).toEqual({ code: 2, stderr: expect.stringContaining('upgrade finalize') });
-  }
-  const at = { Bucket: PLAIN, Key: 'round-1/100' };
-  const requests = [
-    new PutObjectCommand({ ...at, Body: 'more', WriteOffsetBytes: 100 }),
-    new RenameObjectCommand({ ...at, RenameSource: `${PLAIN}/round-1/5000` }),
-  ];
-  for (const machine of site.members) {
-    const name = machine.release === undefined ? 'InvalidRequest' : 'NotImplemented';
-    for (const request of requests) await expect(machine.s3(5).send(request)).rejects.toMatchObject({ name });
-  }
-  await site.expectIntact([site.first]);
-}
-
-/** The upgrade has just been finalized. */
-export async function useNewFeaturesOnOldData(site: Deployment): Promise<void> {
-  const { ledger, first } = site;
-  const isFinalized = ({ status }) => status?.cluster_version !== undefined;
-  await until(async () => (await first.json('status')).nodes.every(isFinalized), WAIT_MS);
-  ledger.isFinalized = true;
-  await site.defineSecondClass();
-  for (const key of ['multipart', 'second-class-1']) {
-    await ledger.append(first.s3(5), key, randomBytes(1000));
-    await ledger.rename(first.s3(5), key, `old-${key}`);
-  }
-  if (site.hasSecondClass) await site.run(first, `predastore class apply ${SECOND_CLASS} --wait`);
 }

@@ -26,18 +26,15 @@ export type Finding = Entry['at'] & { outcome: 'missing' | 'wrong' | 'unreadable
 export class Ledger {
   readonly #entries: Map<string, Entry>;
   #round: number;
-  /** Renames and appends are left out until then. */
-  isFinalized: boolean;
 
-  constructor(entries: Iterable<[string, Entry]> = [], round = 0, isFinalized = true) {
-    this.isFinalized = isFinalized;
+  constructor(entries: Iterable<[string, Entry]> = [], round = 0) {
     this.#entries = new Map(entries);
     this.#round = round;
   }
 
   /** Two buckets, a multipart object, a first round of writes, and a snapshot of them. */
   static async begin(machine): Promise<Ledger> {
-    const [ledger, s3] = [new Ledger([], 0, machine.release === undefined), machine.s3(5)];
+    const [ledger, s3] = [new Ledger(), machine.s3(5)];
     for (const Bucket of [PLAIN, VERSIONED]) await s3.send(new sdk.CreateBucketCommand({ Bucket }));
     const VersioningConfiguration = { Status: 'Enabled' } as const;
     await s3.send(new sdk.PutBucketVersioningCommand({ Bucket: VERSIONED, VersioningConfiguration }));
@@ -51,7 +48,7 @@ export class Ledger {
 
   /** The state that a backup taken now holds. */
   copy(): Ledger {
-    return new Ledger(this.#entries, this.#round, this.isFinalized);
+    return new Ledger(this.#entries, this.#round);
   }
 
   note(at: Entry['at'], body: Buffer | undefined, storageClass?: string): void {
@@ -72,7 +69,6 @@ export class Ledger {
     this.note(at, Body);
     await this.put(s3, `second-class-${this.#round}`, randomBytes(70_000), SECOND_CLASS);
     await this.#changeClass(s3, `moved-${this.#round}`);
-    if (!this.isFinalized) return;
     await this.put(s3, `staged-${this.#round}`, randomBytes(70_000), SECOND_CLASS);
     await this.rename(s3, `staged-${this.#round}`, `renamed-${this.#round}`);
     for (const size of [100, 70_000]) await this.append(s3, 'appended', randomBytes(size));

@@ -5,8 +5,11 @@ import { equal, match, ok } from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { CLUSTER_VERSION } from '../../../src/contracts/cluster-version.ts';
-import { TEST_CREDENTIALS } from '../cluster.ts';
+import { jetstreamManager } from '@nats-io/jetstream';
+import { CLUSTER_VERSION, MINIMUM_VERSION } from '../../../src/contracts/cluster-version.ts';
+import { METADATA_STREAM, VERSION_SUBJECT } from '../../../src/metadata/subjects.ts';
+import { withClusterVersion } from '../../../src/net/bus/jetstream/history-limits.ts';
+import { nodeBusOf, TEST_CREDENTIALS } from '../cluster.ts';
 import { md5 } from '../faults/bodies.ts';
 import { CallLog, pause, textOf } from '../faults/call-log.ts';
 import { ClientGroup, LIGHT_LOAD, PATIENCE_MS, USUAL_LOAD } from '../faults/client-group.ts';
@@ -35,7 +38,7 @@ const { values, positionals } = parseArgs({
   options: {
     seed: { type: 'string', default: String(Date.now()) },
     light: { type: 'boolean', default: false },
-    'one-way': { type: 'boolean', default: false },
+    'cluster-version': { type: 'string' },
     'second-site': { type: 'boolean', default: false },
     'old-server': { type: 'string' },
     report: { type: 'string' },
@@ -57,7 +60,6 @@ const site = values['second-site']
   ? await SecondSite.start({ ...oldBuild, chance: chance.fork('site') })
   : undefined;
 const cluster = await FaultCluster.start({
-  // The earlier release does not know the setting that turns it off.
   hasReadCache: true,
   ...shape,
   ...oldBuild,
@@ -77,12 +79,35 @@ const archive = new ClientGroup({ name: 'archive', wires, load, chance: chance.f
 const clients = new ClientGroup({ name: 'live', wires, load, chance: chance.fork('live') });
 let featureUses = 0;
 /** Both builds have the same cluster version, so there is nothing to finalize. */
-const isSameVersion =
-  existsSync(versionsFile) && (await import(versionsFile)).CLUSTER_VERSION === CLUSTER_VERSION;
+const isSameVersion = (await import(versionsFile)).CLUSTER_VERSION === CLUSTER_VERSION;
 
 await superviseRun(cluster, upgrade, values.report, site?.cluster);
 
+/** Makes the new cluster look like one that was upgraded to the old build, and never finalized. */
+async function lowerVersion(version: number): Promise<void> {
+  const bus = await nodeBusOf(cluster.cluster);
+  try {
+    await bus.control.nats.request(VERSION_SUBJECT, JSON.stringify({ v: 1, version }), {
+      timeout: SILENCE_MS,
+    });
+    await untilVersion(version);
+    const { streams } = await jetstreamManager(bus.control.nats);
+    const { metadata } = (await streams.info(METADATA_STREAM)).config;
+    await streams.update(METADATA_STREAM, withClusterVersion(version, metadata));
+  } finally {
+    await bus.close();
+  }
+}
+
+function untilVersion(version: number): Promise<void> {
+  return until(async () => {
+    equal(JSON.parse(await insist('upgrade', 'status', '--json')).cluster_version, version);
+    return true;
+  }, WAIT_LIMIT_MS);
+}
+
 async function upgrade(): Promise<RunReport> {
+  if (values['cluster-version'] !== undefined) await lowerVersion(Number(values['cluster-version']));
   await archive.setUp();
   await clients.setUp();
   await site?.setUp(source);
@@ -93,7 +118,7 @@ async function upgrade(): Promise<RunReport> {
       .shuffled(cluster.nodes)
       .map((node): Stage => [`node ${node} upgraded`, () => upgradeNodes([node])]),
     ['the new version, stream truncated', truncate],
-    ...(values['one-way'] ? siteUpgrade() : wayBack()),
+    ...wayBack(),
     ...(isSameVersion ? [] : [['finalized', finalize] as const]),
   ];
   const problems: string[] = [];
@@ -113,7 +138,7 @@ async function underLoad(work: () => Promise<void>): Promise<readonly string[]> 
   const writing = new AbortController();
   const replicated = site?.write(source, writing.signal);
   await work();
-  if (!values['one-way']) await useFeatures();
+  await useFeatures();
   await pause(STAGE_MS);
   writing.abort();
   await Promise.all([clients.stop(), replicated]);
@@ -153,6 +178,7 @@ function truncate(): Promise<void> {
 
 async function upgradeNodes(nodes: readonly number[]): Promise<void> {
   for (const node of nodes) await restart(node, async () => cluster.upgrade(node));
+  await untilVersion(MINIMUM_VERSION);
 }
 
 async function restart(node: number, whileStopped: () => Promise<void>): Promise<void> {
@@ -176,10 +202,7 @@ async function finalize(): Promise<void> {
     await until(async () => !(await cluster.isRunning(node!)), WAIT_LIMIT_MS);
     const lastLine = (await cluster.log(node!)).slice(logged).trimEnd().split('\n').at(-1)!;
     tell(`the old version ends with: ${lastLine}`);
-    match(
-      lastLine,
-      /has cluster version \d+, and this release|max_msgs must be unlimited|the state file has version 2/,
-    );
+    match(lastLine, /has cluster version \d+, and this release/);
     cluster.upgrade(node!);
   });
 }
@@ -198,7 +221,7 @@ function untilState(state: string): Promise<void> {
   }, WAIT_LIMIT_MS);
 }
 
-/** The features of 4a6b62f work at every stage, and what earlier stages created is still there. */
+/** Snapshots and roles work at every stage, and what earlier stages created is still there. */
 async function useFeatures(): Promise<void> {
   featureUses += 1;
   const [name, bucket] = [`stage${featureUses}`, UPLOAD_BUCKET.slice(1)];

@@ -20,7 +20,7 @@ function stream() {
     };
     const log = { last: async () => last, commit };
     const parts = { log, view: { decoded: {} }, clock: { nowMs: () => nowMs }, random: systemRandom };
-    await beginHistory(parts, upTo, { clusterVersion: 6, expected: 'any' });
+    await beginHistory(parts, upTo, 'any');
     return HISTORY.decode(last.payload);
   };
 }

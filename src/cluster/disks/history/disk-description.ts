@@ -4,6 +4,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { clusterFields, type ClusterRecord } from '../../../contracts/cluster-record.ts';
+import { earlierVersionFields } from '../../../contracts/cluster-version.ts';
 import { count, fields, flag, is, text, type Check, type TypeOf } from '../../../contracts/stored-fields.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import type { Files } from '../../../base/platform/files.ts';
@@ -51,6 +52,8 @@ const DESCRIPTION = fields(
     endedMs: time,
     /** Written from cluster version 6 on. A rebuild without a backup has no other source for it. */
     clusterVersion: count,
+    /** The field `earlier` of the version record, for the same reason. */
+    earlierVersion: earlierVersionFields,
   },
 );
 

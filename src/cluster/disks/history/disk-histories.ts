@@ -10,8 +10,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { isPredastoreError, messageOf, systemCodeOf } from '../../../base/core/errors.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import type { Disk } from '../../../storage/disks/disk.ts';
-import { VERSION_5, VERSION_6 } from '../../../contracts/cluster-version.ts';
-import { DESCRIPTION_DELAY_MS, writeDescription, type DiskDescription } from './disk-description.ts';
+import { writeDescription, type DiskDescription } from './disk-description.ts';
 import { checkHistory, historyEndMs, unknownKeysText, type HistoryCheckParts } from './history-check.ts';
 import type { NotedPositions } from './noted-positions.ts';
 
@@ -22,7 +21,7 @@ const REPORTED_FAILURES = 10;
 /** The facts about the node that the description of each disk contains. */
 export type NodeFacts = Omit<
   DiskDescription,
-  'disk' | 'writtenMs' | 'stream' | 'position' | 'positionMs' | 'held' | 'endedMs' | 'clusterVersion'
+  'disk' | 'writtenMs' | 'stream' | 'position' | 'positionMs' | 'held' | 'endedMs'
 >;
 
 export interface HistoriesParts extends HistoryCheckParts {
@@ -31,8 +30,6 @@ export interface HistoriesParts extends HistoryCheckParts {
   readonly facts: () => NodeFacts;
   /** The disks whose shards a recovery has just accounted for. Their first check does not hold them. */
   readonly scannedDisks: readonly number[];
-  readonly isFinalized: () => boolean;
-  readonly clusterVersion: () => number;
   /** A disk has passed its check, or was accepted. */
   readonly onReleased: () => void;
   readonly logger: Logger;
@@ -145,22 +142,14 @@ export class DiskHistories {
   ): Promise<DiskDescription | undefined> {
     if (held === undefined || description === undefined || description.held !== undefined) return undefined;
     const endedMs = await historyEndMs(disk, description, this.#parts);
-    if (this.#parts.clusterVersion() >= VERSION_5) return { ...description, held, endedMs };
-    // Without that field, a recovery derives the end from the time of the description.
-    return {
-      ...description,
-      held,
-      writtenMs: Math.max(description.writtenMs, endedMs - DESCRIPTION_DELAY_MS),
-    };
+    return { ...description, held, endedMs };
   }
 
   async #describe(disks: readonly Disk[]): Promise<void> {
     const { metadata, positions, facts, clock } = this.#parts;
     const { point } = metadata.lineage;
     if (this.#noting !== undefined || point === undefined) return;
-    const clusterVersion = this.#parts.clusterVersion();
-    const versioned = clusterVersion >= VERSION_6 && { clusterVersion };
-    const now = { ...facts(), ...point, ...versioned, writtenMs: clock.nowMs() };
+    const now = { ...facts(), ...point, writtenMs: clock.nowMs() };
     const due = disks.flatMap((disk) => {
       const description = this.#nextDescription(disk, { ...now, disk: disk.id });
       return description === undefined ? [] : { disk, description };
@@ -183,7 +172,6 @@ export class DiskHistories {
     const { description, isOwn, withHold } = this.#of(disk);
     if (disk.condition !== 'ok' || disk.checked?.store !== disk.store) return undefined;
     if (disk.holdReason !== undefined) return description?.held === undefined ? withHold : undefined;
-    if (description === undefined && !this.#parts.isFinalized()) return undefined;
     const isSame = isOwn && isDeepStrictEqual(description, { ...current, writtenMs: description?.writtenMs });
     return isSame ? undefined : current;
   }

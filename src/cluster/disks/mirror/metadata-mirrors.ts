@@ -22,7 +22,7 @@ export interface MirrorsParts extends DiskMirrorParts {
   readonly disks: () => readonly Disk[];
   /** The directory with the view, and its device. */
   readonly home: { readonly path: string; readonly device: string };
-  readonly cluster: () => { readonly nodes: number; readonly parity: number; readonly isFinalized: boolean };
+  readonly cluster: () => { readonly nodes: number; readonly parity: number };
   /** A disk gets a mirror only after its description. */
   readonly histories: Pick<DiskHistories, 'isDescribed' | 'failureOf'>;
 }
@@ -39,19 +39,13 @@ export class MetadataMirrors {
 
   /** Never waits for a disk. */
   tick(): void {
-    const { disks, cluster, logger } = this.#parts;
+    const { disks, logger } = this.#parts;
     for (const [disk, mirror] of this.#mirrors) {
       if (disks().includes(disk) && disk.condition === 'ok' && !disk.isHeld) mirror.observe();
       else supervise(mirror.stop(), logger, 'closing a metadata mirror');
       if (!disks().includes(disk)) this.#mirrors.delete(disk);
     }
-    if (!cluster().isFinalized) {
-      // Metadata that was rebuilt is not finalized, although its disks have descriptions and mirrors.
-      for (const disk of disks().filter(
-        (one) => one.condition === 'ok' && this.#parts.histories.isDescribed(one),
-      ))
-        this.#mirrorOf(disk).remove();
-    } else this.#assign();
+    this.#assign();
   }
 
   #assign(): void {
@@ -80,7 +74,6 @@ export class MetadataMirrors {
     const devices = new Set(current.map(({ device }) => device));
     devices.delete(this.#parts.home.device);
     const counts = { disks: current.map(({ id }) => id), separate: devices.size };
-    if (!this.#parts.cluster().isFinalized) return { ...counts, state: 'awaits-finalize' };
     if (current.length >= needed) return { ...counts, state: 'current' };
     const problems = this.#candidates().flatMap((disk) => this.#problemOf(disk) ?? []);
     if (this.#candidates().length - problems.length >= needed) return { ...counts, state: 'writing' };
@@ -111,9 +104,9 @@ export class MetadataMirrors {
 
   /** Where secrets of deleted KMS keys may remain once the view is free of them, as full sentences. */
   outdated(): readonly string[] {
-    const { disks, cluster } = this.#parts;
+    const { disks } = this.#parts;
     // Every failed disk of a large cluster would be named otherwise, although it never had a mirror.
-    const hasMirrors = cluster().isFinalized && this.#needed > 0;
+    const hasMirrors = this.#needed > 0;
     return disks()
       .filter(
         (disk) =>

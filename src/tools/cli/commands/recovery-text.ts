@@ -40,10 +40,6 @@ const SECTIONS: Readonly<Record<string, readonly [string, string]>> = {
     'Buckets that have returned without their settings',
     'Set their policies, rules, encryption and default retention again.',
   ],
-  'cluster-version': [
-    'The cluster version of the recovered metadata',
-    'The nodes refuse the features of later versions. If you had finalized the upgrade, run "predastore upgrade finalize" again before clients write.',
-  ],
   originals: [
     'Snapshots with the objects of the backup that later writes have replaced',
     'They stay after acceptance. In BUCKET-snap-NUMBER-s3alias, S3 clients read the bucket as the backup had it. "predastore snapshot diff NUMBER BUCKET" lists the changes. Copy objects back, or run "predastore snapshot restore NUMBER BUCKET/PREFIX", which also deletes the keys that were added there. Then run "predastore snapshot remove NUMBER".',
@@ -166,8 +162,8 @@ function sessionLines({ sessions_ended: haveEnded }: Report): readonly string[] 
   if (haveEnded === undefined) return [];
   if (haveEnded) return ['All sessions have ended, so their users must sign in or assume their roles again.'];
   return [
-    'Sessions have NOT ended, because the upgrade was not finalized: revoked ones may work again.',
-    'To end them, run "predastore upgrade finalize", stop every node, run "predastore recover --apply" on each, and start them.',
+    'Sessions have NOT ended, because the recovery is from below cluster version 6: revoked ones may work again.',
+    'To end them, stop every node, run "predastore recover --apply" on each, and start them.',
   ];
 }
 

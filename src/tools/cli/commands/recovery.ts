@@ -82,7 +82,6 @@ async function status(cluster: Cluster): Promise<Outcome & { readonly json: obje
       throw new CommandError(EXIT.failed, `The restored rules cannot be checked: ${deletions}`);
     findings.push(...(await lostObjects(calls)), ...deletions);
   }
-  if (state.provisional) findings.push(...(await earlierClusterVersion(cluster)));
   const json = { ...state, uploads: await reopenedUploads(cluster), findings, silent_nodes: silent };
   return { json, lines: reportLines(json) };
 }
@@ -116,15 +115,6 @@ async function search(
     if (answer.kind === 'silent') return answer.reason;
     if (answer.result.counting !== true) return answer.result.findings ?? [];
   }
-}
-
-/** A backup has the cluster version of its time, and the disks record none below version 6. */
-async function earlierClusterVersion({ calls, node }: Cluster): Promise<readonly Finding[]> {
-  const answer = await calls.ask<ReplyOf<'AdminStatus'>>(node, 'AdminStatus', {});
-  if (answer.kind === 'silent') throw new CommandError(EXIT.failed, answer.reason);
-  const { cluster_version: stored = 0, cluster_version_max: supported = 0 } = answer.result;
-  const names = [`${stored > 0 ? stored : 'none'}, although node ${node} supports ${supported}`];
-  return stored < supported ? [{ kind: 'cluster-version', count: 1, names }] : [];
 }
 
 async function lostObjects(calls: NodeCalls): Promise<readonly Finding[]> {

@@ -1,7 +1,6 @@
-// Which restores are provisional, and how the nodes share that before an upgrade is finalized.
+// Which restores are provisional, and what they hold.
 
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { systemClock as clock } from '../../../../src/base/platform/clock.ts';
@@ -10,7 +9,6 @@ import { GATED_STEPS, RELEASES_MAX } from '../../../../src/contracts/deletion-ho
 import { disabledKeys } from '../../../../src/features/recovery/pending-key-deletions.ts';
 import { RecoveryState } from '../../../../src/features/recovery/recovery-state.ts';
 import { RECOVERY } from '../../../../src/metadata/recovery/provisional-recovery.ts';
-import { VERSION_SUBJECT } from '../../../../src/metadata/subjects.ts';
 import { MaintenanceState } from '../../../../src/objects/maintenance/maintenance-state.ts';
 import { MetadataPlanes } from '../../../support/metadata-planes.ts';
 import { startNats } from '../../../support/nats-server.ts';
@@ -28,12 +26,11 @@ const statuses = {
     heldReasons.has(id) ? { disks: [{ held: heldReasons.get(id) || undefined }] } : undefined,
   ),
 };
-let nats, opened, directory;
+let nats, opened;
 
 beforeEach(async () => {
   nats = await startNats({ syncs: false });
   opened = await planes.open(nats.urls, 1);
-  directory = await planes.directory();
 });
 afterEach(async () => {
   for (const state of states.splice(0)) await state.stop();
@@ -42,42 +39,31 @@ afterEach(async () => {
   await nats.stop();
 });
 
-const fileOf = (node) => MaintenanceState.open(join(directory, `${node}.json`), logger);
 const record = () => opened.plane.records(RECOVERY).read('');
-
-async function setVersion(version) {
-  await opened.bus.control.nats.request(VERSION_SUBJECT, JSON.stringify({ v: 1, version }), {
-    timeout: 20_000,
-  });
-  await opened.plane.blobs.catchUp();
-}
 
 async function restore(options = {}) {
   await opened.plane.blobs.catchUp();
   await (await jetstreamManager(opened.bus.control.nats)).streams.delete('KV_s3');
   await planes.close(opened);
-  const markLocally = async (provisional) => (await fileOf(1)).update({ provisional });
-  opened = await planes.open(nats.urls, 1, opened.directory, { restores: true, markLocally, ...options });
+  opened = await planes.open(nats.urls, 1, opened.directory, { restores: true, ...options });
 }
 
-/** The nodes share one view here, and differ in their files. */
-async function start(self, { peerReply = undefined } = {}) {
+/** The nodes share one view here. */
+async function start(self) {
   const gate = openGate();
   jest.spyOn(opened.plane.members, 'list').mockReturnValue([{ id: 1 }, { id: 2 }]);
   const state = await RecoveryState.start({
-    ...{ self, gate, clock, logger, metadata: opened.plane, maintenanceState: await fileOf(self) },
+    ...{ self, gate, clock, logger, metadata: opened.plane },
     disks: { held: { reason: () => heldReasons.get(self) ?? '' } },
     connection: opened.bus.control,
     statuses,
-    ask: async () => peerReply,
   });
   states.push(state);
   return { state, isHeld: (step = 'expiry', id = undefined) => gate.admit(step, id) === undefined };
 }
 
-test.each([4, 5])('at version %i, only the acceptance ends a provisional recovery', async (version) => {
+test('only the acceptance ends a provisional recovery', async () => {
   const forming = { isForming: true, isCarriedOver: true };
-  await setVersion(version);
   await restore(forming);
   expect((await start(1)).isHeld()).toBe(false);
   await restore();
@@ -87,42 +73,22 @@ test.each([4, 5])('at version %i, only the acceptance ends a provisional recover
   expect([formed.isHeld(), formed.isHeld('orphans')]).toEqual([true, false]);
   await restore();
   const again = await start(1);
-  expect([again.isHeld('orphans'), (await record()) !== undefined]).toEqual([true, version === 5]);
+  expect([again.isHeld('orphans'), (await record()) !== undefined]).toEqual([true, true]);
   await again.state.accept();
   expect([again.isHeld(), (await start(1)).isHeld()]).toEqual([false, false]);
 });
 
-test.each([4, 5])(
-  'at version %i, a release for one bucket allows nothing else, and has a limit',
-  async (version) => {
-    await setVersion(version);
-    await restore();
-    const { state, isHeld } = await start(1);
-    const ids = Array.from({ length: RELEASES_MAX }, (_, at) => `id${at}`);
-    for (const id of ids) await state.releaseFor('replication', id);
-    expect(ids.filter((id) => !isHeld('replication', id))).toHaveLength(RELEASES_MAX - GATED_STEPS.length);
-    expect(GATED_STEPS.filter((step) => !isHeld(step, 'id0'))).toEqual(['replication']);
-    for (const step of GATED_STEPS) await state.release(step);
-    expect(GATED_STEPS.filter((step) => isHeld(step, 'other'))).toEqual([]);
-    await restore();
-    expect((await start(1)).isHeld('replication', 'id0')).toBe(true);
-  },
-);
-
-test('before finalizing, a node holds if its shards are of the lost stream, or if a peer holds', async () => {
-  await setVersion(4);
-  await (await fileOf(2)).update({ stream: opened.plane.blobs.stream });
+test('a release for one bucket allows nothing else, and has a limit', async () => {
   await restore();
-  const follower = await start(2);
-  expect(follower.isHeld()).toBe(true);
-  const { since, upTo } = await follower.state.read();
-  await follower.state.accept();
-  expect((await start(2)).isHeld()).toBe(false);
-  await start(3, { peerReply: { provisional: true, since, up_to: upTo } });
-  expect((await start(3)).isHeld()).toBe(true);
-  await setVersion(5);
-  await until(async () => (await record()) !== undefined, 20_000);
-  expect(follower.isHeld()).toBe(true);
+  const { state, isHeld } = await start(1);
+  const ids = Array.from({ length: RELEASES_MAX }, (_, at) => `id${at}`);
+  for (const id of ids) await state.releaseFor('replication', id);
+  expect(ids.filter((id) => !isHeld('replication', id))).toHaveLength(RELEASES_MAX - GATED_STEPS.length);
+  expect(GATED_STEPS.filter((step) => !isHeld(step, 'id0'))).toEqual(['replication']);
+  for (const step of GATED_STEPS) await state.release(step);
+  expect(GATED_STEPS.filter((step) => isHeld(step, 'other'))).toEqual([]);
+  await restore();
+  expect((await start(1)).isHeld('replication', 'id0')).toBe(true);
 });
 
 const KEY = { v: 1, account: '000000000000', alias: '', description: '', created: '', secrets: ['s'] };
@@ -130,28 +96,14 @@ const PENDING = { state: 'deleting', deletes: '2026-01-05T09:00:00.000Z', waitDa
 
 async function recoverInPlace() {
   await planes.close(opened);
-  const markLocally = async (provisional) => (await fileOf(1)).update({ provisional });
   const rollback = { peers: [], disks: [], isMember: true, isOriginal: true, isRecovered: true };
   opened = await planes.open(nats.urls, 1, opened.directory, {
-    markLocally,
     rollback: { ...rollback, startsAlone: async () => false, onWaiting: () => undefined },
   });
 }
 
-test.each([
-  [4, restore, true],
-  [5, restore, true],
-  [6, restore, true],
-  [4, recoverInPlace, false],
-  [5, recoverInPlace, false],
-  [6, recoverInPlace, true],
-])('at version %i, %p cancels the deletion of a KMS key once', async (version, goBack, endsSessions) => {
+test.each([restore, recoverInPlace])('%p cancels the deletion of a KMS key once', async (goBack) => {
   const keys = () => opened.plane.kmsKeys;
-  await setVersion(version);
-  // The setting of the stream would still say 6.
-  const { streams } = await jetstreamManager(opened.bus.control.nats);
-  const { metadata } = (await streams.info('KV_s3')).config;
-  await streams.update('KV_s3', { metadata: { ...metadata, 'predastore.cluster_version': `${version}` } });
   await keys().add({ ...KEY, id: 'live', state: 'enabled' });
   await keys().add({ ...KEY, id: 'pending', ...PENDING });
   await goBack();
@@ -163,8 +115,8 @@ test.each([
   const recovery = await state.read();
   expect(disabledKeys(keys(), recovery)).toEqual([{ kind: 'disabled-keys', count: 1, names: ['pending'] }]);
   expect([state.hasEndedSessions(recovery), opened.plane.revokedSessions.epoch() !== '']).toEqual([
-    endsSessions,
-    endsSessions,
+    true,
+    true,
   ]);
   await keys().change('pending', (key) => ({ ...key, ...PENDING }));
   await (await start(1)).state.accept();

@@ -25,7 +25,7 @@ const REGRESSIONS = {
     // Sessions end, and snapshot numbers and sequencers ascend, although the stream is the same.
     'every machine is restored from its archives',
     'one backup is restored twice',
-    // The rebuild keeps the cluster version, or its report says how to return to that.
+    // The cluster has its version again afterwards.
     'all metadata is lost, with every backup',
     // Deleting makes room in spite of these two faults.
     'another program takes the remaining space',

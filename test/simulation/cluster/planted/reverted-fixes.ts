@@ -133,14 +133,6 @@ const HISTORY: Bugs = {
       "findingOf('expiring', { count: 0,",
     ],
   ],
-  // A rebuild without a backup returns to cluster version 4.
-  'rebuild-lowers-version': [
-    ['src/cluster/disks/history/disk-histories.ts', 'clusterVersion >= VERSION_6 &&', 'false &&'],
-  ],
-  // The report does not say that the cluster version is lower than before.
-  'report-omits-version': [
-    ['src/tools/cli/commands/recovery.ts', 'return stored < supported ?', 'return false ?'],
-  ],
 };
 
 const VERDICT: Bugs = {

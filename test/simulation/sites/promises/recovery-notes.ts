@@ -1,6 +1,5 @@
 // The notes that a recovery writes, kept in memory. The product derives the epoch and the holds from them.
 
-import { VERSION_6 } from '../../../../src/contracts/cluster-version.ts';
 import { holdOf } from '../../../../src/features/recovery/recovery-state.ts';
 import {
   markProvisional,
@@ -52,7 +51,7 @@ export class RecoveryNotes {
       random: new SeededChance(this.#random.bytes(8).toString('hex')),
     };
     const since = new Date(this.#clock.nowMs()).toISOString();
-    return markProvisional(parts, { since, upTo }, { clusterVersion: VERSION_6, expected: 'any' });
+    return markProvisional(parts, { since, upTo }, 'any');
   }
 
   release(step) {

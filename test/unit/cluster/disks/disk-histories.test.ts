@@ -19,8 +19,6 @@ test('positions that cannot be written cause one warning', async () => {
     metadata: { lineage: { point: { stream: 's', position: 1 } } },
     facts: () => ({}),
     scannedDisks: [],
-    isFinalized: () => true,
-    clusterVersion: () => 6,
     clock: systemClock,
     signal: new AbortController().signal,
     logger,

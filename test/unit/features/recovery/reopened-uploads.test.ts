@@ -23,7 +23,14 @@ const AT = Date.parse('2026-06-01T00:00:00Z');
 const [MINUTE, HOUR] = [60_000, 3_600_000];
 const STREAM = '2026-01-01T00:00:00.000Z';
 const iso = (timeMs) => new Date(timeMs).toISOString();
-const version = (number) => [subjects.VERSION_SUBJECT, { v: 1, version: number }];
+/** A version such as `5, raised` was raised to 6 after the uploads of these tests. */
+const version = (name) => {
+  const [number, earlier] = [parseInt(name), { version: parseInt(name), untilMs: AT + MINUTE }];
+  return [
+    subjects.VERSION_SUBJECT,
+    { v: 1, ...(name === number ? { version: number } : { version: 6, earlier }) },
+  ];
+};
 const SITE_KEY = [
   subjects.accessKeySubject('SITE'),
   {
@@ -103,7 +110,7 @@ function served(report?, versions = []) {
     objects: { listVersions: async () => ({ kind: 'page', page: { entries: versions } }) },
     metadata: {
       lineage: { restoredUpTo: report && upTo },
-      members: view.decoded,
+      members: { versionRecord: view.decoded.version?.record },
       buckets: {
         list: async () => view.decoded.buckets.list(),
         get: async (name) => view.decoded.buckets.get(name),
@@ -117,9 +124,7 @@ function served(report?, versions = []) {
       },
     },
   };
-  // From cluster version 6 on, a node needs no report.
-  const names = view.decoded.clusterVersion < 6 ? (report?.idle.names ?? []) : [];
-  return { uploads: new ReopenedUploads(stores, { since: iso(AT + HOUR), upTo }, names), completed };
+  return { uploads: new ReopenedUploads(stores, { since: iso(AT + HOUR), upTo }, []), completed };
 }
 
 async function verdicts(report?) {
@@ -152,15 +157,16 @@ describe.each([
   ['a view or mirror', 5, fromView],
   ['a view or mirror', 6, fromView],
   ['a backup', 5, fromBackup],
+  ['a backup', '5, raised', fromBackup],
   ['a backup', 6, fromBackup],
-])('from %s at cluster version %i', (_source, clusterVersion, recover) => {
+])('from %s at cluster version %s', (_source, clusterVersion, recover) => {
   test('only an upload that may have been completed later needs a decision', async () => {
     const records = history(clusterVersion);
     const report = await recover(records, false);
     const reopened = Object.fromEntries(MAY_BE_OBJECTS.map((key) => [key, 'reopened']));
     expect(await verdicts(report)).toEqual({ ...reopened, ...LEFT_OPEN });
     expect(await served(report).uploads.needsDecision()).toBe(true);
-    expect('idleAfter' in bench.recordOf(records[2][0])).toBe(clusterVersion >= 6);
+    expect(bench.recordOf(records[2][0])).toHaveProperty('idleAfter');
   });
 
   test('--complete-uploads takes the same ones, and the others need force', async () => {
@@ -184,21 +190,27 @@ test('from the shards alone, every upload but a replica may have been an object'
   expect(await verdicts(await bench.rebuild())).toEqual({ old: 'reopened', replica: 'replica' });
 });
 
-test('an upload that does not say whether it is a replica needs force in a bucket that has replicas', async () => {
-  const record = bench.objectOf(bench.blobAt(AT), { replication: 'REPLICA' });
-  upload('unknown', [AT]);
-  bench.put('small', record, undefined, { ...BUCKET, versioning: 'Enabled' });
-  await commit([[subjects.bucketSubject(BUCKET.name), { ...BUCKET, versioning: 'Enabled' }]]);
-  const report = await addLaterWrites({
-    ...plan(true),
-    foreignUntilMs: 0,
-    isViewComplete: false,
-    unscanned: [],
-  });
-  expect(report.leftOpen.names).toEqual(['kept/unknown']);
-  const { uploads } = served(report, [{ kind: 'version', version: { record } }]);
-  expect(await uploads.list(9)).toMatchObject([{ obstacle: 'its bucket has replicas, so it may be one' }]);
-});
+test.each([5, '5, raised'])(
+  'an upload of version %s needs force in a bucket that has replicas',
+  async (name) => {
+    const record = bench.objectOf(bench.blobAt(AT), { replication: 'REPLICA' });
+    upload('unknown', [AT]);
+    bench.put('small', record, undefined, { ...BUCKET, versioning: 'Enabled' });
+    await commit([
+      version(name),
+      [subjects.bucketSubject(BUCKET.name), { ...BUCKET, versioning: 'Enabled' }],
+    ]);
+    const report = await addLaterWrites({
+      ...plan(true),
+      foreignUntilMs: 0,
+      isViewComplete: false,
+      unscanned: [],
+    });
+    expect(report.leftOpen.names).toEqual(['kept/unknown']);
+    const { uploads } = served(report, [{ kind: 'version', version: { record } }]);
+    expect(await uploads.list(9)).toMatchObject([{ obstacle: 'its bucket has replicas, so it may be one' }]);
+  },
+);
 
 test('a view that has every change proves that its uploads were not completed', async () => {
   expect(await verdicts(await fromView([version(6), ...upload('k', [AT])], true, true))).toEqual({
@@ -255,8 +267,8 @@ test('an upload that is older than the stream of a provisional backup may have b
   expect(await verdicts(await fromBackup(records, false))).toEqual({ k: 'reopened' });
 });
 
-test('before cluster version 5, an old upload may be one that an earlier recovery has reopened', async () => {
-  expect(await verdicts(await fromView([version(4), ...upload('k', [AT - HOUR])], false))).toEqual({
+test.each([4, '4, raised'])('an earlier recovery may have reopened an upload of version %s', async (name) => {
+  expect(await verdicts(await fromView([version(name), ...upload('k', [AT - HOUR])], false))).toEqual({
     k: 'reopened',
   });
 });

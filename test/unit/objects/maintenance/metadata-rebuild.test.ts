@@ -34,10 +34,13 @@ import {
 
 useRebuildBench();
 
-test.each([undefined, 4, 6])('a rebuild has the cluster version of the disks: %s', async (clusterVersion) => {
-  await rebuildMetadata({ seals, view, nodes: new Set(NODES), completesUploads: false, clusterVersion });
-  expect(view.decoded.version?.record.version).toBe(clusterVersion);
-});
+test.each([undefined, { v: 1, version: 4 }, { v: 1, version: 6, earlier: { version: 5, untilMs: 1 } }])(
+  'a rebuild has the cluster version of the disks: %j',
+  async (version) => {
+    await rebuildMetadata({ seals, view, nodes: new Set(NODES), completesUploads: false, version });
+    expect(view.decoded.version?.record).toEqual(version);
+  },
+);
 
 test('the last write of a key wins, and its bucket is restored under its name', async () => {
   put('k', objectOf(blobAt(2_000), { etag: 'second', tags: { a: 'b' } }));

@@ -79,14 +79,6 @@ test('a disk that is ahead keeps its shards and its mirror through restarts and 
   expect(await one.node.store.delete([shard])).toBe(1);
 }, 90_000);
 
-test('a hold adds no new field to a description before the upgrade is finalized', async () => {
-  one.cluster.version = 4;
-  await goBack();
-  await one.start();
-  await until(async () => (await readDescription(one.node.path(2))).held !== undefined);
-  expect(await readDescription(one.node.path(2))).not.toHaveProperty('endedMs');
-});
-
 test('the other history of a disk ends before the writes that follow its hold', async () => {
   await goBack();
   await one.start();
@@ -272,6 +264,17 @@ test('the golden description with current mirrors can still be read', async () =
 test('the golden description of a held disk can still be read', async () => {
   const { writtenMs, endedMs } = await readDescription('test/golden/disks/held');
   expect(endedMs).toBe(writtenMs + 60_000);
+});
+
+test('a description has the version that the cluster had before', async () => {
+  const earlier = { version: 5, untilMs: 1_000 };
+  one.cluster.version = { v: 1, version: 6, earlier };
+  await one.start(2);
+  await until(async () => (await readDescription(one.node.path(2))) !== undefined);
+  expect(await readDescription(one.node.path(2))).toMatchObject({
+    clusterVersion: 6,
+    earlierVersion: earlier,
+  });
 });
 
 test('the golden description with a cluster version can still be read', async () => {

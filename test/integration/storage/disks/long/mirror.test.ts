@@ -257,18 +257,16 @@ test('a mirror that was begun before deleted KMS keys were erased from the view 
   expect((await stat(fileOf(2))).ino).not.toBe(ino);
 }, 60_000);
 
-test('nothing is written before finalize, then one mirror for each parity shard that other nodes do not cover', async () => {
-  Object.assign(one.cluster, { isFinalized: false, parity: 2 });
+test('there is one mirror for each parity shard that other nodes do not cover', async () => {
+  one.cluster.parity = 2;
+  one.cluster.nodes = 3;
   await one.start(4);
   await one.put('key');
-  await one.stop();
-  await one.start();
-  expect(one.carried.mirrors.status).toMatchObject({ state: 'awaits-finalize' });
-  expect([await readDescription(one.node.path(2)), existsSync(fileOf(2))]).toEqual([undefined, false]);
+  expect(existsSync(fileOf(2))).toBe(false);
 
   one.node.spaces.set(one.node.path(4), { totalBytes: 1e12, availableBytes: 1e12 });
   await one.stop();
-  one.cluster.isFinalized = true;
+  one.cluster.nodes = 1;
   await one.start();
   const mirrored = () => [1, 2, 3, 4].filter((disk) => existsSync(fileOf(disk))).join();
   // Disks 2 and 3 are alike, so the one that is described first keeps its mirror.
@@ -279,16 +277,6 @@ test('nothing is written before finalize, then one mirror for each parity shard 
   one.cluster.nodes = 3;
   await until(async () => mirrored() === '');
   expect(one.carried.mirrors.status).toBeUndefined();
-}, 60_000);
-
-test('a mirror is removed when the metadata is no longer finalized', async () => {
-  await one.start(2);
-  await one.untilMirrors('current');
-  await one.stop();
-  one.cluster.isFinalized = false;
-  await one.start();
-  await until(async () => one.carried.mirrors.outdated().length === 0 && !existsSync(fileOf(2)));
-  expect(await readDescription(one.node.path(2))).toBeDefined();
 }, 60_000);
 
 test('the golden description and mirror can still be read', async () => {
