@@ -3,7 +3,6 @@
 import { cp, mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import { EARLIER_PROCEDURES } from '../../support/earlier-procedures.ts';
 import { VerifyingClient } from '../../support/growth/client.ts';
 import { Machines } from '../../support/machines.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
@@ -27,11 +26,6 @@ const untilOneMayFail = () => untilHealth((now) => now.caught_up && now.failures
 async function expectAllObjects() {
   await client.verifyAll();
   expect(client.wrong).toEqual([]);
-}
-
-async function runInDataDirectory(machine, script) {
-  const outcome = await machine.run(['sh', '-ec', `cd "$0"\n${script}`, machine.nodeDir]);
-  expect(outcome).toMatchObject({ code: 0 });
 }
 
 beforeAll(async () => {
@@ -82,16 +76,12 @@ test('a machine that lost its data directory returns under its id', async () => 
 });
 
 test('lost metadata is restored from a view', async () => {
-  const [verify, moveAside, apply] = EARLIER_PROCEDURES['Restore lost metadata'];
   await Promise.all([first.stop(), second.stop()]);
-  for (const machine of machines.all) await runInDataDirectory(machine, `${verify}\n${moveAside}`);
-  // The killed machine has the oldest view. The other two may differ by their last bookkeeping records.
-  const changes = [];
-  for (const machine of [first, second]) {
-    const { stdout } = await machine.run(['s3d', 'rebuild-metadata']);
-    changes.push(Number(/change (\d+)/.exec(stdout)[1]));
+  // The killed machine has the oldest view, so the start must choose another one.
+  for (const machine of machines.all) {
+    await rm(join(machine.nodeDir, 'nats'), { recursive: true });
+    await machine.json('recover', '--apply');
   }
-  await runInDataDirectory(changes[0] >= changes[1] ? first : second, apply);
   await Promise.all(machines.all.map((machine) => machine.start()));
   await untilOneMayFail();
   await expectAllObjects();

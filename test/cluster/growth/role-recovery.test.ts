@@ -8,7 +8,6 @@ import { CreateBucketCommand, ListObjectsV2Command, PutObjectCommand } from '@aw
 import { AssumeRoleCommand, STSClient } from '@aws-sdk/client-sts';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { TEST_CREDENTIALS, TEST_REGION, TestCluster } from '../../support/cluster.ts';
-import { EARLIER_PROCEDURES } from '../../support/earlier-procedures.ts';
 import { caFileOf } from '../../support/tenants/callers.ts';
 import { until } from '../../support/until.ts';
 
@@ -132,9 +131,7 @@ test('a restore from a backup keeps a role, and revives no session that was revo
   await run(`predastore session revoke ${session.accessKeyId}`);
 
   await cluster.stop(1);
-  const [moveAside, , , apply] = EARLIER_PROCEDURES['Restore from a copy'];
-  await run(moveAside);
-  await run(apply);
+  await run('rm -r nats view; predastore recover --apply');
   await cluster.restart(1);
   expect([await reads(session), await reads(await assume(arn))]).toEqual(['AccessDenied', 'ok']);
   expect(await run(`predastore session revoke ${session.accessKeyId}`)).toContain('is revoked');

@@ -9,7 +9,6 @@ import {
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { NO_READ_CACHE, TestCluster } from '../../support/cluster.ts';
-import { EARLIER_PROCEDURES } from '../../support/earlier-procedures.ts';
 import { until } from '../../support/until.ts';
 
 const Bucket = 'kept';
@@ -67,10 +66,8 @@ test('a restore from a backup keeps a snapshot, its lock and a schedule', async 
   for (const key of ['later', 'new']) await put(key, 'after');
 
   await cluster.stop(1);
-  expect(await run('s3d rebuild-metadata')).toMatch(/3 snapshotObjects.* \d snapshot/);
-  const [moveAside, , , apply] = EARLIER_PROCEDURES['Restore from a copy'];
-  await run(moveAside);
-  expect(await run(apply)).toMatch(/Snapshots restored from the backup: \d\.\n(?!Snapshots with)/);
+  const recovered = await run('rm -r nats view; predastore recover --apply');
+  expect(recovered).toMatch(/Snapshots restored from the backup: \d\.\n(?!Snapshots with)/);
   await cluster.restart(1);
   await expectEverythingAt(1);
 }, 240_000);

@@ -247,5 +247,5 @@ test('a stopped cluster is reported as unavailable, and its metadata can be exam
   expect(await json('dev down')).toEqual({ stopped: 1, problems: [] });
   expect(await run('status')).toMatchObject({ code: 1, stdout: expect.stringMatching(/^Unavailable: /) });
   expect((await run('key list')).code).toBe(5);
-  expect(await json('rebuild-metadata')).toMatchObject({ node: 1, applied: false, views: [{ node: 1 }] });
+  expect(await json('recover')).toMatchObject({ applied: false, nodes: [{ node: 1 }] });
 }, 120_000);

@@ -20,14 +20,10 @@ const OFFLINE = [
   's3d',
   's3d --metadata-path $MACHINE/fast',
   's3d rebuild-index',
-  's3d rebuild-metadata --apply',
-  's3d rebuild-metadata --from-shards --apply',
-  's3d export-records',
   's3d rotate-key --new-cluster-key $MACHINE/new.key',
   's3d rotate-key --new-key $MACHINE/new.key --encryption-key-file $MACHINE/etc/encryption.key',
   'predastore recover',
   'predastore recover --rebuild --apply',
-  'predastore rebuild-metadata --apply --base-path $MACHINE/data',
   'env PREDA_DIR=$MACHINE/data predastore dev clean',
 ];
 /** These work beside a running node, but not beside another command. */

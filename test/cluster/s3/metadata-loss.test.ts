@@ -1,4 +1,4 @@
-// The recovery procedures that use `s3d` commands and `mv`, and the backup of the data directories.
+// Recoveries of lost metadata in a cluster that a file describes, and the backup of the data directories.
 //
 // The tests share one cluster and build on each other. It grows from one node first, which truncates its stream.
 
@@ -24,7 +24,6 @@ import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
 import type { ReplyOf } from '../../../src/contracts/operations.ts';
 import { NO_READ_CACHE, TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { documentedCommands } from '../../support/documented-commands.ts';
-import { EARLIER_PROCEDURES } from '../../support/earlier-procedures.ts';
 import { until } from '../../support/until.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
@@ -101,36 +100,41 @@ async function orphansOf(request: object) {
 
 async function expectOperatorSettings(): Promise<void> {
   expect(await run(2, 'predastore du')).toMatch(/12.?345/);
-  expect(await run(2, 'predastore rate-limit')).toMatch(
+  expect(await run(2, 'predastore bucket rate-limit')).toMatch(
     /account \d+: 54321 requests.*\nbucket .*: 65432 requests/,
   );
-  const { sites } = JSON.parse(await run(2, 'predastore site list --json'));
+  const { sites } = JSON.parse(await run(2, 'predastore replication site list --json'));
   expect(sites).toMatchObject([{ name: 'far', accounts: [TEST_CREDENTIALS.accountId] }]);
   // A secret that no longer decrypts would be a warning.
   expect(sites[0].warning).toBeUndefined();
 }
 
-/** Steps 1 to 3 of "Restore from a copy". Returns the commands of steps 4 and 5. */
-async function gatherRecords(): Promise<string[]> {
-  const [moveAside, exportRecords, ...rest] = EARLIER_PROCEDURES['Restore from a copy'];
+/** Stops the cluster, and removes these folders from every data directory. */
+async function lose(...names: string[]): Promise<void> {
   await stopAll();
-  await runOnAll(moveAside);
-  for (const node of [2, 3]) {
-    await run(node, exportRecords);
-    const name = `node-${node}.records.gz`;
-    await rename(pathOf(node, 'rebuild', name), pathOf(1, 'rebuild', name));
-  }
-  return rest;
+  for (const node of NODES)
+    for (const name of names) await rm(pathOf(node, name), { recursive: true, force: true });
 }
+
+/** Recovers each node by itself, as on separate machines. Resolves with the plan for all of them. */
+async function recover(...options: string[]): Promise<string> {
+  const plan = await cluster.predastore('recover', ...options);
+  expect(plan).toMatchObject({ code: 0, text: expect.stringContaining('Nothing was changed') });
+  await runOnAll(`predastore recover --apply ${options.join(' ')}`);
+  await startAll();
+  return plan.text;
+}
+
+const acceptRecovery = () => run(1, 'predastore recovery accept --keep-uploads --yes');
 
 test('one server grows to three by the configuration alone, also after a crash', async () => {
   const client = cluster.s3(1, 6);
   await client.send(new CreateBucketCommand({ Bucket }));
-  await run(1, `predastore quota --account ${TEST_CREDENTIALS.accountId} --objects 12345`);
-  await run(1, `predastore rate-limit --account ${TEST_CREDENTIALS.accountId} --requests 54321`);
-  await run(1, `predastore rate-limit --bucket ${Bucket} --requests 65432`);
+  await run(1, `predastore bucket quota --account ${TEST_CREDENTIALS.accountId} --objects 12345`);
+  await run(1, `predastore bucket rate-limit --account ${TEST_CREDENTIALS.accountId} --requests 54321`);
+  await run(1, `predastore bucket rate-limit --bucket ${Bucket} --requests 65432`);
   const site = `far --endpoint https://127.0.0.1:1 --access-key-id AKIAFAR --account ${TEST_CREDENTIALS.accountId}`;
-  await run(1, `echo secret | predastore site add ${site} --secret-file -`);
+  await run(1, `echo secret | predastore replication site add ${site} --secret-file -`);
   await cp(pathOf(1, 'view'), pathOf(1, 'view.before'), { recursive: true });
   await put(client, 'from one server', 20_000);
   await cluster.powerOff(1);
@@ -145,7 +149,7 @@ test('one server grows to three by the configuration alone, also after a crash',
   await put(cluster.s3(2, 6), 'from one server', 20_000);
 }, 240_000);
 
-test('"Restore lost metadata" brings back everything: plain, in parts, copied, older versions, open uploads, quotas; the deleted stays deleted', async () => {
+test('a recovery from the views brings back everything: plain, in parts, copied, older versions, open uploads, quotas; the deleted stays deleted', async () => {
   const client = cluster.s3(1, 6);
   await put(client, 'plain', 3 * MIB + 17);
   await put(client, 'small/one', 100);
@@ -192,16 +196,8 @@ test('"Restore lost metadata" brings back everything: plain, in parts, copied, o
 
   // The first pass records which stream the shards belong to.
   await orphansOf({ start: 'orphans' });
-  const [look, moveAside, apply, accept] = EARLIER_PROCEDURES['Restore lost metadata'];
-  await stopAll();
-  const looked = await cluster.predastore('rebuild-metadata');
-  expect(looked).toMatchObject({ code: 0 });
-  expect(looked.text).toMatch(/node 3 {2}change \d+ of the stream made at .*: 1 bucket, \d+ objects/);
-  expect(looked.text).toMatch(/Nothing was changed/);
-  const changes = (await runOnAll(look)).map((text) => Number(/^change (\d+) of/m.exec(text)![1]));
-  await runOnAll(moveAside);
-  await run(NODES[changes.indexOf(Math.max(...changes))]!, apply);
-  await startAll();
+  await lose('nats');
+  await recover();
 
   await expectOperatorSettings();
   for (const node of NODES) {
@@ -214,44 +210,38 @@ test('"Restore lost metadata" brings back everything: plain, in parts, copied, o
   expect(listed.Parts).toHaveLength(1);
   await put(cluster.s3(3, 6), 'afterwards', 40_000);
   expect((await bodyOf(cluster.s3(1, 6), 'afterwards')).equals(objects.get('afterwards')!)).toBe(true);
-  // Shards were written under another stream: an operator has to say that they may be judged by this one.
-  await until(async () => (await orphansOf({ start: 'orphans' })).held.includes('written under'));
-  await run(1, accept);
-  await until(async () => (await orphansOf({})).held === '');
+  // No shard is judged by the restored metadata until an operator has accepted it.
+  await until(async () => (await orphansOf({ start: 'orphans' })).held !== '');
+  await acceptRecovery();
+  await until(async () => (await orphansOf({ start: 'orphans' })).held === '');
 }, 240_000);
 
-test('"Replace a disk or a machine" refills an empty node', async () => {
-  const [accept, waitForRepair] = EARLIER_PROCEDURES['Replace a disk or a machine'];
+test('an empty node is refilled once its new key is accepted', async () => {
   await cluster.stop(2);
   await rm(pathOf(2), { recursive: true });
-  await run(1, accept);
+  await run(1, 'predastore node accept 2');
   await cluster.restart(2);
-  await run(1, waitForRepair);
+  await run(1, 'until predastore status --caught-up; do sleep 5; done');
   // Without node 3, every object needs its shard on node 2.
   await cluster.stop(3);
   await expectObjectsAt(2);
 }, 240_000);
 
-test('"Rebuild a damaged index" and "Replace a view" bring back a node with both files overwritten', async () => {
-  const [rebuildIndex] = EARLIER_PROCEDURES['Rebuild a damaged index'];
-  const [replaceView] = EARLIER_PROCEDURES['Replace a view'];
+test('a recovery brings back a node whose index and view are overwritten', async () => {
   const view = (await readdir(pathOf(3, 'view'))).find((name) => /^view-\d+\.lmdb$/.test(name))!;
   for (const file of [pathOf(3, 'segments', 'index', 'data.mdb'), pathOf(3, 'view', view)])
     await writeFile(file, (await readFile(file)).fill(0xa5));
-  const marked = await cluster.shell(3, 's3d rebuild-metadata --apply');
-  expect(marked).toMatchObject({ code: 2, text: expect.stringContaining('nothing can be restored') });
-  expect(await run(3, rebuildIndex)).toMatch(/^[1-9]\d* shards with/m);
-  await run(3, replaceView);
+  expect(await run(3, 's3d rebuild-index')).toMatch(/^[1-9]\d* shards with/m);
+  await run(3, 'predastore recover --apply');
   await cluster.restart(3);
   await expectObjectsAt(3);
 }, 240_000);
 
-test('"Back up the data directories" restores the cluster; a view that survived is fenced until "Replace a view"', async () => {
+test('"Back up the data directories" restores the cluster; a view that survived is fenced until it is removed', async () => {
   const commands = [
     ...documentedCommands('backups.md', 'Back up the data directories', 1),
     ...documentedCommands('recovery.md', 'Restore the data directories', 1),
   ];
-  const [replaceView] = EARLIER_PROCEDURES['Replace a view'];
   const [backUp, restore] = commands.map((text) => async () => {
     // The nodes share a base path here, so each one has it to itself for a moment.
     for (const node of NODES) {
@@ -279,7 +269,7 @@ test('"Back up the data directories" restores the cluster; a view that survived 
   await until(async () => (await cluster.log(1)).includes('node 3 has newer metadata'));
   await until(async () => (await cluster.ask<ReplyOf<'AdminStatus'>>(3, 'AdminStatus')).state === 'Fenced');
   await cluster.stop(3);
-  await run(3, replaceView);
+  await rm(pathOf(3, 'view'), { recursive: true });
   await cluster.restart(3);
   for (const node of NODES) await until(async () => (await cluster.probe(node, '/-/readyz')) !== '');
   for (const node of NODES) await expectObjectsAt(node);
@@ -306,7 +296,7 @@ async function damageNewestCopy(node: number): Promise<void> {
   await writeFile(newest, bytes);
 }
 
-test('"Restore from a copy" restores everything, reports later deletions, and skips a damaged copy', async () => {
+test('a recovery from a backup restores everything, reports later deletions, and skips a damaged backup', async () => {
   const client = cluster.s3(1, 6);
   const plain = new Map<string, Buffer>();
   const putPlain = async (Key: string, bytes: number, bucket = 'plainly'): Promise<void> => {
@@ -335,21 +325,14 @@ test('"Restore from a copy" restores everything, reports later deletions, and sk
     );
   }
 
-  const [dryRun, apply] = await gatherRecords();
-  const newest = (await readdir(pathOf(2, 'metadata-copies'))).sort().at(-1)!;
-  await cp(pathOf(2, 'metadata-copies', newest), pathOf(1, 'rebuild', newest));
-  const without = await cluster.predastore('rebuild-metadata');
-  expect(without).toMatchObject({ code: 2 });
-  expect(without.text).toMatch(/node 1 {2}\d+ metadata backups?, the newest \d+ minutes? old/);
-  const told = await run(1, dryRun);
+  await lose('nats', 'view');
+  const told = await recover();
   expect(told).toContain('1 objects of the backup are left out');
   expect(told).toContain('  plainly/deleted since\n');
-  expect(told).toMatch(/Passed over: .*node-1.*\.copy/);
+  expect(told).toMatch(/an unusable backup .*node-1.*\.copy/);
   expect(told).toMatch(/1 bucket, 4 objects, 1 older version, 0 open uploads/);
   expect(told).not.toContain('newer write though');
-  expect(told).toMatch(/Nothing was changed/);
-  await run(1, apply);
-  await startAll();
+  await acceptRecovery();
 
   await expectOperatorSettings();
   for (const node of NODES) {
@@ -394,16 +377,11 @@ test('a stream that is lost and re-created while nodes run causes 503 and an ala
   expect(await cluster.probe(2, '/-/readyz')).toBe('');
 }, 120_000);
 
-test('"Restore from the shards alone" brings back the objects that have bytes of their own', async () => {
-  const [commands] = EARLIER_PROCEDURES['Restore from the shards alone'];
-  await gatherRecords();
-  // On one machine the other program finds the shards by itself, and refuses to read a node twice.
-  const twice = await cluster.predastore('rebuild-metadata', '--from-shards');
-  expect(twice.text).toContain('which was read already');
-  expect(await run(1, commands)).toMatch(
-    /shards of nodes 1, 2, 3: 3 buckets, \d+ objects, \d+ older versions, 0 open uploads.*Nothing was changed/s,
+test('a recovery from the shards alone brings back the objects that have bytes of their own', async () => {
+  await lose('nats', 'view', 'metadata-copies', 'recovery');
+  expect(await recover('--complete-uploads')).toMatch(
+    /shards of nodes 1, 2, 3: 3 buckets, \d+ objects, \d+ older versions, 0 open uploads.*Without a backup/s,
   );
-  await startAll();
 
   const unknownToShards = ['copy', 'empty'];
   for (const node of NODES) {

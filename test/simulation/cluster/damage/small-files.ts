@@ -4,9 +4,8 @@
 import type { Context } from '../context.ts';
 import { loseWhileOff, mirrorsOf } from '../faults.ts';
 import { CONFIG_DIRECTORY, DATA_DIRECTORY } from '../host.ts';
-import { Violation } from '../violation.ts';
 import { ACCOUNTS } from '../workload/world.ts';
-import { requireRefusedStart, runS3d, start, stop, storesOf, type Case } from './steps.ts';
+import { requireRefusedStart, start, stop, storesOf, type Case } from './steps.ts';
 import { filesNamed, spoil } from './tampering.ts';
 
 const RECOVER = /predastore recover/;
@@ -75,12 +74,6 @@ export const SMALL_FILE_CASES: Readonly<Record<string, Case>> = {
       descriptionsOf(context)[0]!,
       ...filesNamed(context, DATA_DIRECTORY, /metadata-\d.*\.copy$/),
     ]);
-    host.machine.boot();
-    await requireFailure(context, '--from-copies');
-    const exported = `${host.nodeDirectory}/rebuild/other.records.gz`;
-    host.machine.files.writeFile(exported, 'not an export');
-    await requireFailure(context, '--from-shards');
-    host.machine.files.remove(exported);
     await requireRefusedStart(context, RECOVER);
     await operator.recovery.recover([host]);
   },
@@ -88,9 +81,4 @@ export const SMALL_FILE_CASES: Readonly<Record<string, Case>> = {
 
 function descriptionsOf(context: Context): string[] {
   return storesOf(context).map((store) => `${store}/description.json`);
-}
-
-async function requireFailure(context: Context, source: string): Promise<void> {
-  if ((await runS3d(context, 'rebuild-metadata', source, '--apply')).code === 0)
-    throw new Violation(`"s3d rebuild-metadata ${source}" has accepted a corrupt file`);
 }
