@@ -21,6 +21,9 @@ export const UNKNOWN_VALUE: readonly string[] = [];
  */
 export const POSSIBLE_ADDRESSES = 'PossibleAddresses';
 
+/** If the address is in doubt: that of the connection and the reported ones. No policy can name it. */
+export const CANDIDATE_ADDRESSES = 'CandidateAddresses';
+
 /**
  * Has a value only in MinIO's dialect: a list with the object's ARN as it was sent, if its key has lost a
  * leading slash, and otherwise an empty one. No policy can refer to it either.

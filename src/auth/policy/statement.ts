@@ -3,9 +3,10 @@
 // Invariant: an unsupported element never widens access. An Allow that contains one matches nothing, and a
 // Deny matches as if the element were true.
 
+import { appliesAtAddresses, readsAddress, SOURCE_IP } from './client-addresses.ts';
 import { isChosenKey, isSessionKey } from './condition-keys.ts';
 import type { Condition } from './condition.ts';
-import { POSSIBLE_ADDRESSES, SENT_RESOURCES, UNKNOWN_VALUE, type RequestValues } from './pattern.ts';
+import { SENT_RESOURCES, UNKNOWN_VALUE, type RequestValues } from './pattern.ts';
 import { ANONYMOUS, type Caller, type Principals, type Reach } from './principal.ts';
 import { RESOURCE_TAG_PREFIX, resourceTagValue } from './tag-keys.ts';
 
@@ -78,25 +79,30 @@ function unknownKeysOf({ principals }: Statement, { caller, values }: PolicyRequ
   return isForEveryone && caller.accountId !== values('aws:resourceaccount') ? isChosenKey : undefined;
 }
 
-/**
- * If the address is unknown, a Deny applies if it covers one of the possible ones. An Allow applies only if
- * it merely excludes addresses, and none of the possible ones.
- */
+/** If the request may have come from any address, its key counts as unsupported. */
 function appliesAtAddress(
   isUnknown: KeyTest | undefined,
   statement: Statement,
   question: PolicyRequest,
 ): boolean {
   const { values } = question;
-  if (values('aws:sourceip') !== UNKNOWN_VALUE) return appliesWith(isUnknown, statement, question);
-  const possible = [values(POSSIBLE_ADDRESSES) ?? []].flat();
-  if (possible.length === 0)
-    return appliesWith((key) => key === 'aws:sourceip' || isUnknown?.(key) === true, statement, question);
+  if (values(SOURCE_IP) !== UNKNOWN_VALUE || !dependsOnAddress(statement))
+    return appliesWith(isUnknown, statement, question);
   const appliesAt = (address: string | undefined): boolean => {
-    const valuesThere: RequestValues = (key) => (key === 'aws:sourceip' ? address : values(key));
+    const valuesThere: RequestValues = (key) => (key === SOURCE_IP ? address : values(key));
     return appliesWith(isUnknown, statement, { ...question, values: valuesThere });
   };
-  return statement.effect === 'Deny' ? possible.some(appliesAt) : [undefined, ...possible].every(appliesAt);
+  return (
+    appliesAtAddresses(statement.effect, values, appliesAt) ??
+    appliesWith((key) => key === SOURCE_IP || isUnknown?.(key) === true, statement, question)
+  );
+}
+
+function dependsOnAddress({ conditions, resources }: Statement): boolean {
+  return (
+    conditions.some(readsAddress) ||
+    resources.entries.some(({ variables = [] }) => variables.includes(SOURCE_IP))
+  );
 }
 
 function appliesWith(isUnknown: KeyTest | undefined, statement: Statement, question: PolicyRequest): boolean {

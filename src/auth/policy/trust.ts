@@ -20,6 +20,7 @@ import { conditionValueOf, UNREADABLE } from './claims.ts';
 import { isChosenKey, ruleOfKey } from './condition-keys.ts';
 import { evaluate, PolicyProblem, type PolicyVerdict } from './document.ts';
 import { sharedTrustProblem } from './open-trust.ts';
+import { appliesAtAddresses, readsAddress, SOURCE_IP } from './client-addresses.ts';
 import { UNKNOWN_VALUE, type RequestValue, type RequestValues } from './pattern.ts';
 import type { Reach } from './principal.ts';
 import {
@@ -143,7 +144,7 @@ function verdictOf(
   let verdict: PolicyVerdict = 'none';
   for (const statement of trustStatementsOf(role)) {
     const reach = statement.actions.includes(action) ? (reachOf(statement) ?? 'none') : 'none';
-    if (reach === 'none' || !conditionsHold(statement, values)) continue;
+    if (reach === 'none' || !holdsAtAddress(statement, values)) continue;
     if (statement.effect === 'Deny') return 'deny';
     if (verdict !== 'allow') verdict = reach === 'principal' ? 'allow' : 'allow-account';
   }
@@ -154,11 +155,25 @@ function isUnknown(value: TrustValue): boolean {
   return value === UNREADABLE || value === UNKNOWN_VALUE;
 }
 
-function conditionsHold({ effect, conditions }: TrustStatement, values: TrustValues): boolean {
-  const readable: RequestValues = (key) => {
+function readableOf(values: TrustValues): RequestValues {
+  return (key) => {
     const value = values(key);
     return value === UNREADABLE ? undefined : value;
   };
+}
+
+function holdsAtAddress(statement: TrustStatement, values: TrustValues): boolean {
+  if (values(SOURCE_IP) !== UNKNOWN_VALUE || !statement.conditions.some(readsAddress))
+    return conditionsHold(statement, values);
+  const holdsAt = (address: string | undefined): boolean =>
+    conditionsHold(statement, (key) => (key === SOURCE_IP ? address : values(key)));
+  return (
+    appliesAtAddresses(statement.effect, readableOf(values), holdsAt) ?? conditionsHold(statement, values)
+  );
+}
+
+function conditionsHold({ effect, conditions }: TrustStatement, values: TrustValues): boolean {
+  const readable = readableOf(values);
   return conditions.every((one) =>
     isUnknown(values(one.key)) || one.variables.some((key) => values(key) === UNKNOWN_VALUE)
       ? effect === 'Deny'

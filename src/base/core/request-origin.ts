@@ -4,6 +4,8 @@
  */
 export interface RequestOrigin {
   readonly sourceIp?: string;
+  /** Set if headers name other clients than `sourceIp`, or hide the client. Release 0.9.0 ignores it. */
+  readonly doubt?: AddressDoubt;
   /** It came over TLS. */
   readonly secure?: boolean;
   /** `1.2` or `1.3`. */
@@ -37,6 +39,13 @@ export interface RequestOrigin {
   readonly logSource?: string;
   /** It came through this VPC endpoint, and `sourceIp` is the private address of the guest. */
   readonly endpoint?: VpcEndpoint;
+}
+
+export interface AddressDoubt {
+  /** Every address that may be the client's. Empty if it may be any. */
+  readonly candidates: readonly string[];
+  /** The address that has reported other clients, but is not a trusted proxy. */
+  readonly unlistedProxy?: string;
 }
 
 export interface VpcEndpoint {

@@ -60,6 +60,7 @@ import { requestOriginOf, senderResolver, type PortProxies, type SenderResolver 
 import { isSignInCall, signInCall } from './sign-in-calls.ts';
 import { expectsContinue, SocketBody } from './socket-body.ts';
 import type { TrafficMeter } from './traffic-meter.ts';
+import { withUnlistedProxy } from './unlisted-proxy.ts';
 
 export interface GatewayOptions extends HostNameOptions, NodeRouteOptions {
   readonly credentials: CredentialSource;
@@ -415,7 +416,8 @@ export class RequestHandler {
     }
     nameRegion(response, shown, entry);
     try {
-      const sent = withoutDraining(withResource(shown, entry), request, entry.operation);
+      const explained = withUnlistedProxy(withResource(shown, entry), exchange.sender);
+      const sent = withoutDraining(explained, request, entry.operation);
       await sendRefusal(exchange, sent);
     } catch (failure) {
       this.#options.logger.error('failed to send an error reply', {

@@ -2,7 +2,10 @@
 //
 // Both come from the socket or, behind a reverse proxy, from X-Forwarded-For and X-Forwarded-Proto or
 // Forwarded (RFC 7239). Clients can forge these headers, so only values from configured trusted proxies
-// count. On a connection from a VPC endpoint they never count.
+// replace those of the socket. On a connection from a VPC endpoint they never count.
+//
+// Invariant: a reported address that is not believed is not ignored either. It becomes a candidate, and
+// policies judge every candidate, so a forged header can only take rights away.
 
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
@@ -10,7 +13,7 @@ import { TLSSocket } from 'node:tls';
 import type { Authentication } from '../../auth/sigv4.ts';
 import { trimmed } from '../../base/core/text.ts';
 import { parseIpRange, plainAddress, type IpRange } from '../../base/core/ip-range.ts';
-import type { RequestOrigin, VpcEndpoint } from '../../base/core/request-origin.ts';
+import type { AddressDoubt, RequestOrigin, VpcEndpoint } from '../../base/core/request-origin.ts';
 import { getOrCreate } from '../../base/core/maps.ts';
 import { receivedText } from './header-text.ts';
 import { heldMsOf } from './request-gate.ts';
@@ -18,6 +21,7 @@ import { heldMsOf } from './request-gate.ts';
 export interface Sender {
   /** Absent if it is unknown, because no trusted proxy reports it. */
   readonly address?: string;
+  readonly doubt?: AddressDoubt;
   readonly secure: boolean;
   /** For example `1.3`. Absent behind a proxy, which does not report it. */
   readonly tlsVersion?: string;
@@ -29,6 +33,18 @@ interface Hop {
   readonly address: string | undefined;
   readonly protocol: string | undefined;
 }
+
+/** What one kind of header says about the client. */
+interface Report {
+  /** The first address that is no trusted proxy. */
+  readonly address: string | undefined;
+  readonly secure: boolean;
+  /** The addresses that this one has reported in turn. */
+  readonly beyond: readonly (string | undefined)[];
+}
+
+/** Each candidate costs an evaluation of the policies. With more, the address counts as unknown. */
+const CANDIDATES_MAX = 8;
 
 export type SenderResolver = (request: IncomingMessage) => Sender;
 
@@ -46,21 +62,50 @@ export interface PortProxies {
 export function senderResolver(trusted: readonly string[], ofPort?: PortProxies): SenderResolver {
   const ranges = rangesOf(trusted);
   const portRanges = rangesOf(ofPort?.trusted ?? []);
-  if (ranges.length === 0 && portRanges.length === 0) return ({ socket }) => neighbour(socket);
   return ({ socket, headers }) => {
     const nearest = neighbour(socket);
+    if (nearest.endpoint !== undefined || !hasReport(headers)) return nearest;
     const isTrusted =
       isIn(ranges, nearest.address) ||
       (!nearest.secure && isIn(portRanges, nearest.address) && socket.localPort === ofPort?.port);
-    if (nearest.endpoint !== undefined || !isTrusted) return nearest;
-    const reported = [hopsOfList(headers, nearest.address), hopsOfForwarded(headers.forwarded)]
-      .filter((hops) => hops.length > 0)
-      .map((hops) => furthestOf(hops, ranges, nearest));
-    const [sender = nearest, other = sender] = reported;
-    // A proxy sets one kind of header and may forward the other unchanged from the client, so both must
-    // agree.
-    return sender.address === other.address && sender.secure === other.secure ? sender : { secure: false };
+    const chains = [hopsOfList(headers, nearest.address), hopsOfForwarded(headers.forwarded)];
+    // This header does not show who has set it, so it is never believed.
+    const real = listOf(headers['x-real-ip']).map(addressOf);
+    if (!isTrusted) {
+      const beyond = [...chains.flat().map(({ address }) => address), ...real];
+      return withDoubt(nearest, [ownReport(nearest, beyond)]);
+    }
+    const reports = chains.filter((hops) => hops.length > 0).map((hops) => furthestOf(hops, ranges, nearest));
+    const others = real.filter((address) => !isIn(ranges, address));
+    return withDoubt(senderOf(reports, nearest), reports.length > 0 ? reports : [ownReport(nearest)], others);
   };
+}
+
+function hasReport(headers: IncomingHttpHeaders): boolean {
+  const list = headers['x-forwarded-for'] ?? headers['x-forwarded-proto'];
+  return (list ?? headers.forwarded ?? headers['x-real-ip']) !== undefined;
+}
+
+function ownReport({ address, secure }: Sender, beyond: Report['beyond'] = []): Report {
+  return { address, secure, beyond };
+}
+
+/** A proxy sets one kind of header and may pass on the other from the client, so both must agree. */
+function senderOf([first, other = first]: readonly Report[], nearest: Sender): Sender {
+  if (first === undefined) return nearest;
+  const { address, secure } = first;
+  if (address !== other?.address || secure !== other?.secure) return { secure: false };
+  return address === undefined ? { secure } : { address, secure };
+}
+
+/** Adds the candidates, unless the sender's address is the only one. */
+function withDoubt(sender: Sender, reports: readonly Report[], others: Report['beyond'] = []): Sender {
+  const all = new Set([...reports.flatMap(({ address, beyond }) => [address, ...beyond]), ...others]);
+  if (all.size === 1 && sender.address !== undefined) return sender;
+  const known = [...all].filter((address) => address !== undefined);
+  const candidates = known.length < all.size || known.length > CANDIDATES_MAX ? [] : known;
+  const proxy = reports.find(({ address, beyond }) => beyond.some((other) => other !== address))?.address;
+  return { doubt: proxy === undefined ? { candidates } : { candidates, unlistedProxy: proxy }, ...sender };
 }
 
 /** Whether one of the `trusted` proxies has passed a request on. Its machine may have clients of its own. */
@@ -101,14 +146,14 @@ function isIn(ranges: readonly IpRange[], address: string | undefined): boolean 
 }
 
 /** Follows the proxies, the nearest first, as far as they are trusted. */
-function furthestOf(hops: readonly Hop[], ranges: readonly IpRange[], nearest: Sender): Sender {
+function furthestOf(hops: readonly Hop[], ranges: readonly IpRange[], nearest: Sender): Report {
   let { secure } = nearest;
-  for (const { address, protocol } of hops) {
+  for (const [at, { address, protocol }] of hops.entries()) {
     if (protocol !== undefined) secure = protocol === 'https';
-    if (!isIn(ranges, address)) return { ...(address !== undefined && { address }), secure };
+    if (!isIn(ranges, address))
+      return { address, secure, beyond: hops.slice(at + 1).map((hop) => hop.address) };
   }
-  const last = hops.at(-1)?.address;
-  return { ...(last !== undefined && { address: last }), secure };
+  return { address: hops.at(-1)?.address, secure, beyond: [] };
 }
 
 /**
@@ -160,7 +205,7 @@ function addressOf(text: string): string | undefined {
  */
 export function requestOriginOf(
   request: IncomingMessage,
-  { address, secure, tlsVersion, endpoint }: Sender,
+  { address, doubt, secure, tlsVersion, endpoint }: Sender,
   authentication: Authentication,
   nowMs: number,
 ): RequestOrigin {
@@ -170,6 +215,7 @@ export function requestOriginOf(
     secure,
     contentSha256: authentication.payload,
     ...(address === undefined ? {} : { sourceIp: address }),
+    ...(doubt === undefined ? {} : { doubt }),
     ...(tlsVersion === undefined ? {} : { tlsVersion }),
     ...(endpoint === undefined ? {} : { endpoint }),
     ...(heldMs === 0 ? {} : { heldMs }),

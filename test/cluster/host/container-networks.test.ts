@@ -101,9 +101,10 @@ async function serve(families, variables = {}) {
     for (const range of [ipv4, '0.0.0.0/0', `::ffff:${ipv4}`])
       expect(await deniedBy(range)).toEqual(['IPv4']);
     for (const range of [ipv6, '::/0']) expect(await deniedBy(range)).toEqual(['IPv6']);
-    // Only the IPv4 sender is a trusted proxy.
-    expect(await deniedBy('2001:db8::/32', '-H X-Forwarded-For:2001:db8::7')).toEqual(['IPv4']);
-    expect(await deniedBy('192.0.2.0/24', '-H X-Forwarded-For:::ffff:c000:201')).toEqual(['IPv4']);
+    // Only the IPv4 sender is a trusted proxy, so only its address gives way to the reported one.
+    expect(await deniedBy([ipv4, ipv6], '-H X-Forwarded-For:2001:db8::7')).toEqual(['IPv6']);
+    expect(await deniedBy('2001:db8::/32', '-H X-Forwarded-For:2001:db8::7')).toEqual(BOTH);
+    expect(await deniedBy('192.0.2.0/24', '-H X-Forwarded-For:::ffff:c000:201')).toEqual(BOTH);
   });
 
   test.each([[['IPv6']], [BOTH]])('three pods with %j form a cluster', async (families) => {

@@ -20,6 +20,7 @@ import {
   TOKEN_ISSUE_TIME_KEY,
 } from '../../../auth/policy/condition-keys.ts';
 import {
+  CANDIDATE_ADDRESSES,
   POSSIBLE_ADDRESSES,
   SENT_RESOURCES,
   UNKNOWN_VALUE,
@@ -104,6 +105,7 @@ const CREATIONS: ReadonlyMap<string, boolean> = new Map([
 const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['aws:sourceip', sourceIpOf],
   [POSSIBLE_ADDRESSES, ({ context }) => context.natsClient?.possibleAddresses],
+  [CANDIDATE_ADDRESSES, ({ context }) => context.origin?.doubt?.candidates],
   [SENT_RESOURCES, sentResourcesOf],
   ['aws:vpcsourceip', ({ context: { origin } }) => origin?.endpoint && origin.sourceIp],
   ['aws:sourcevpce', ({ context }) => context.origin?.endpoint?.id],
@@ -241,6 +243,7 @@ function webIdentityValue(identity: Identity | undefined, key: string): string |
 
 function sourceIpOf({ context: { origin, natsClient } }: ValueSources): RequestValue {
   if (natsClient !== undefined) return natsClient.address ?? UNKNOWN_VALUE;
+  if (origin?.doubt !== undefined) return UNKNOWN_VALUE;
   return origin?.endpoint ? undefined : origin?.sourceIp;
 }
 

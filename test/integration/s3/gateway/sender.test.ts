@@ -93,3 +93,44 @@ describe('behind a trusted proxy', () => {
     expect(await senderOf(behind, headers)).toBe(expected);
   });
 });
+
+describe('the candidates for the address', () => {
+  async function doubtOf(gateway: TestGateway, headers: Record<string, string>) {
+    await senderOf(gateway, headers);
+    return gateway.store.calls[0]!.options.context.origin!.doubt;
+  }
+  const [PEER, OTHER] = ['127.0.0.1', '198.51.100.1'];
+  const nine = Array.from({ length: 8 }, (_, at) => `192.0.2.${at}`).join();
+
+  test.each([
+    [{}, undefined],
+    [{ 'x-forwarded-proto': 'https' }, undefined],
+    [xff(PEER), undefined],
+    [xff(`${OTHER}, ${CLIENT}`), [PEER, CLIENT, OTHER]],
+    [{ ...xff(CLIENT), forwarded: `for=${OTHER}` }, [PEER, CLIENT, OTHER]],
+    [{ 'x-real-ip': CLIENT }, [PEER, CLIENT]],
+    [xff('unknown'), []],
+    [xff(nine), []],
+  ])('from a proxy that is not listed, %j gives %j', async (headers, candidates) => {
+    expect(await doubtOf(open, headers)).toEqual(candidates && { candidates, unlistedProxy: PEER });
+  });
+
+  test.each([
+    [{ ...xff(CLIENT), 'x-real-ip': CLIENT }, undefined],
+    [{ ...xff(`${CLIENT}, 10.0.0.2`), 'x-real-ip': '10.0.0.2' }, undefined],
+    [xff(`${OTHER}, ${CLIENT}`), { candidates: [CLIENT, OTHER], unlistedProxy: CLIENT }],
+    [{ ...xff(CLIENT), forwarded: `for=${OTHER}` }, { candidates: [CLIENT, OTHER] }],
+    [{ ...xff(CLIENT, 'http'), forwarded: `for=${CLIENT};proto=https` }, { candidates: [CLIENT] }],
+    [{ 'x-real-ip': CLIENT }, { candidates: [PEER, CLIENT] }],
+    [{ forwarded: 'for=_hidden' }, { candidates: [] }],
+  ])('from a trusted proxy, %j gives %j', async (headers, doubt) => {
+    expect(await doubtOf(behind, headers)).toEqual(doubt);
+  });
+
+  test('a denial names the proxy that is not listed', async () => {
+    const refusalOf = async ({ endpoint }: TestGateway) =>
+      (await fetch(`${endpoint}/`, { headers: xff(CLIENT) })).text();
+    expect(await refusalOf(open)).toMatch(/AccessDenied.*127.0.0.1 forwarded the request.*trusted_proxies/);
+    expect(await refusalOf(behind)).toMatch(/AccessDenied(?!.*trusted_proxies)/);
+  });
+});
