@@ -74,8 +74,7 @@ test('a legal hold is all that remains of a terminating account, until the syste
   expect(await system('DeleteBucket', { Bucket })).toBe('ok');
 
   // The answers that Spinifex needs for the bucket that stands for an account's snapshots.
-  const placeholder = { Bucket: `snapshots-of-${TENANT}-snap-1-xall-s3alias` };
-  expect(await system('ListMultipartUploads', placeholder)).toBe('404 NoSuchBucket');
-  expect(await system('ListObjectsV2', placeholder)).toBe('404 NoSuchBucket');
-  expect(await system('DeleteBucket', placeholder)).toBe('ok');
+  const placeholder = { Bucket: `snapshots-of-${TENANT}-snap-1-xall-s3alias`, ExpectedBucketOwner: TENANT };
+  for (const name of ['ListMultipartUploads', 'GetBucketVersioning', 'ListObjectsV2', 'DeleteBucket'])
+    expect(await system(name, placeholder)).toBe('ok');
 }, 120_000);

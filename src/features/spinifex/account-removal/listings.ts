@@ -1,15 +1,18 @@
 // Adjusts the listings by which Spinifex finds what it has to delete in a terminating account.
 //
+// Spinifex deletes a bucket's versions one by one, and gives up at the first that is locked or whose key its
+// client refuses. It is therefore shown empty buckets, and goes on to DeleteBucket, which does the work.
+//
 // Spinifex removes the account's record as soon as ListBuckets returns nothing, and knows no snapshots. So
 // ListBuckets shows one more bucket while the account has snapshots or schedules, and deleting that bucket
 // deletes them. A listing itself changes nothing, because Spinifex also uses it for a dry run.
 //
 // If the account's state matters and cannot be read, these listings fail, and Spinifex keeps the account.
 
-import type { OperationHandler } from '../../../net/bus/rpc/operation.ts';
+import { isBucketName } from '../../../base/core/bucket-name.ts';
+import type { OperationHandler, OperationReply } from '../../../net/bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
-import { noSuchBucket } from '../../../s3/service/access/access.ts';
 import { snapshotsOf } from './account-snapshots.ts';
 import type { AccountRemoval } from '../../../s3/service/access/account-remover.ts';
 import type { SnapshotService } from '../../snapshots/snapshot-parts.ts';
@@ -19,7 +22,7 @@ const PLACEHOLDER = /^snapshots-of-(\d{12})-snap-1-xall-s3alias$/;
 
 /**
  * Keys that Spinifex's S3 client cannot delete. Its XML parser rejects a listing with a control character.
- * It also normalizes paths, so for the key `../other/x` it would delete `x` in the bucket `other`.
+ * Older ones normalize paths, so for the key `../other/x` they would delete `x` in the bucket `other`.
  */
 // eslint-disable-next-line no-control-regex -- control characters are what it looks for
 const UNSAFE_KEY = /[\0-\x1f\ufffe\uffff]|^\/|(?:^|\/)\.\.?(?:\/|$)/;
@@ -49,34 +52,65 @@ export function withPlaceholder(
   };
 }
 
-/** Wraps ListObjectsV2 or ListMultipartUploads. DeleteBucket removes the entries that this leaves out. */
-export function withDeletableKeys(
+/** The replies for an empty bucket that never had versioning. */
+const EMPTY_REPLIES = {
+  GetBucketVersioning: (): ReplyOf<'GetBucketVersioning'> => ({}),
+  ListMultipartUploads: (Bucket: string): ReplyOf<'ListMultipartUploads'> => ({
+    Bucket,
+    Prefix: '',
+    KeyMarker: '',
+    UploadIdMarker: '',
+    MaxUploads: 0,
+    IsTruncated: false,
+  }),
+  ListObjectsV2: (Name: string): ReplyOf<'ListObjectsV2'> => ({ ...emptyPage(Name), KeyCount: 0 }),
+  ListObjectVersions: (Name: string): ReplyOf<'ListObjectVersions'> => ({
+    ...emptyPage(Name),
+    KeyMarker: '',
+    VersionIdMarker: '',
+  }),
+};
+
+export type Inspection = keyof typeof EMPTY_REPLIES;
+
+function emptyPage(Name: string) {
+  return { Name, Prefix: '', MaxKeys: 0, IsTruncated: false };
+}
+
+/**
+ * Wraps an operation by which Spinifex looks into a bucket. Spinifex names the expected owner, and an
+ * operator who looks for a locked version does not, and gets the true reply.
+ */
+export function withEmptyBuckets(
   parts: SnapshotService,
   removal: AccountRemoval,
-  list: OperationHandler,
-  field: 'Contents' | 'Uploads',
+  name: Inspection,
+  inspect: OperationHandler,
 ): OperationHandler {
+  const isUsedWithoutOwner = name === 'ListObjectsV2' || name === 'ListMultipartUploads';
   return async (call) => {
-    const name = String(call.parameters['Bucket']);
-    const isOfTerminating = async (): Promise<boolean> => {
-      const { account = call.context.accountId ?? '' } = (await parts.buckets.resolve(name)) ?? {};
-      return account !== call.context.accountId && removal.isTerminating(account);
-    };
-    const reply = await list(call).catch(async (error: unknown) => {
-      // An unfinished fork cannot be listed, and Spinifex goes on to DeleteBucket only after NoSuchBucket.
-      const isFork = isS3Error(error) && error.code === 'ForkIncomplete';
-      throw isFork && (await isOfTerminating()) ? noSuchBucket(name) : error;
-    });
-    const entries = (reply.result[field] ?? []) as readonly { readonly Key: string }[];
-    const safe = entries.filter(({ Key }) => !UNSAFE_KEY.test(Key));
-    if (safe.length === entries.length || !(await isOfTerminating())) return reply;
-    const { [field]: _listed, NextKeyMarker: marker, ...rest } = reply.result;
-    const result = {
-      ...rest,
-      ...(safe.length > 0 && { [field]: safe }),
-      ...(field === 'Contents' && { KeyCount: Number(rest['KeyCount']) - entries.length + safe.length }),
-      ...(typeof marker === 'string' && !UNSAFE_KEY.test(marker) && { NextKeyMarker: marker }),
-    };
-    return { result };
+    const { Bucket, ExpectedBucketOwner: expected } = call.parameters as RequestOf<Inspection>;
+    const owner = accountOfPlaceholder(Bucket) ?? (await ownerOf(parts, Bucket));
+    if (owner === undefined || owner === call.context.accountId) return inspect(call);
+    const empty = { result: EMPTY_REPLIES[name](Bucket) };
+    if (expected === owner) return (await removal.isTerminating(owner)) ? empty : inspect(call);
+    if (!isUsedWithoutOwner) return inspect(call);
+    // Before 1.26, Spinifex may name no owner, and must still not see what would mislead or stop it.
+    const reply = inspect(call);
+    const isObstacle = await reply.then(
+      hasUnsafeKey,
+      (error: unknown) => isS3Error(error) && error.code === 'ForkIncomplete',
+    );
+    return isObstacle && (await removal.isTerminating(owner)) ? empty : reply;
   };
+}
+
+async function ownerOf({ buckets }: SnapshotService, name: string): Promise<string | undefined> {
+  return isBucketName(name) ? (await buckets.resolve(name))?.account : undefined;
+}
+
+function hasUnsafeKey({ result }: OperationReply): boolean {
+  const { Contents = [], Uploads = [] } = result as ReplyOf<'ListObjectsV2'> &
+    ReplyOf<'ListMultipartUploads'>;
+  return [...Contents, ...Uploads].some(({ Key }) => UNSAFE_KEY.test(Key));
 }

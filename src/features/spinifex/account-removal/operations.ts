@@ -1,9 +1,9 @@
 // Extends the calls by which Spinifex removes the buckets of an account, so that nothing that the tenant has
 // left behind blocks the removal or outlives it, except what a lock protects.
 //
-// Spinifex lists the account's buckets, aborts the uploads and deletes the keys of each, and calls
-// DeleteBucket. It repeats this every few seconds while a bucket is listed. DeleteBucket therefore works for
-// a limited time, and answers BucketNotEmpty if it has not finished.
+// Spinifex lists the account's buckets, finds each of them empty (listings.ts), and calls DeleteBucket. It
+// repeats this every few seconds while a bucket is listed. DeleteBucket therefore works for a limited time,
+// and answers BucketNotEmpty if it has not finished.
 
 import type { OperationCall, OperationHandler, OperationReply } from '../../../net/bus/rpc/operation.ts';
 import { isUnfinishedFork } from '../../../contracts/forks.ts';
@@ -16,7 +16,7 @@ import type { OperationTable } from '../../../s3/service/handler.ts';
 import { isLocked } from '../../snapshots/locks.ts';
 import { deleteSnapshotsOf, snapshotsOf } from './account-snapshots.ts';
 import { BucketEmptier, type Attempt } from './bucket-emptier.ts';
-import { accountOfPlaceholder, withDeletableKeys, withPlaceholder } from './listings.ts';
+import { accountOfPlaceholder, withEmptyBuckets, withPlaceholder, type Inspection } from './listings.ts';
 import { isRemover, isRemoving, type AccountRemoval } from '../../../s3/service/access/account-remover.ts';
 import type { SnapshotService } from '../../snapshots/snapshot-parts.ts';
 
@@ -25,7 +25,7 @@ const ATTEMPT_MS = 20_000;
 const UNFINISHED = 'The account is being removed, and more remains to be deleted. Repeat DeleteBucket.';
 const SEE_STATUS = '"predastore status" shows what locks keep.';
 
-type Extended = 'DeleteBucket' | 'ListBuckets' | 'ListMultipartUploads' | 'ListObjectsV2';
+type Extended = 'DeleteBucket' | 'ListBuckets' | Inspection;
 
 export function withAccountRemoval(parts: SnapshotService, table: OperationTable): OperationTable {
   const { accountRemoval: removal } = parts;
@@ -35,14 +35,16 @@ export function withAccountRemoval(parts: SnapshotService, table: OperationTable
     (name: Extended, extended: OperationHandler): OperationHandler =>
     (call) =>
       isRemover(removal, call.context) ? extended(call) : table[name](call);
-  const listing = (name: Extended, field: 'Contents' | 'Uploads'): OperationHandler =>
-    forRemover(name, withDeletableKeys(parts, removal, table[name], field));
+  const emptied = (name: Inspection): OperationHandler =>
+    forRemover(name, withEmptyBuckets(parts, removal, name, table[name]));
   return {
     ...table,
     DeleteBucket: forRemover('DeleteBucket', (call) => deletion.run(call, table.DeleteBucket)),
     ListBuckets: forRemover('ListBuckets', withPlaceholder(parts, removal, table.ListBuckets)),
-    ListMultipartUploads: listing('ListMultipartUploads', 'Uploads'),
-    ListObjectsV2: listing('ListObjectsV2', 'Contents'),
+    GetBucketVersioning: emptied('GetBucketVersioning'),
+    ListMultipartUploads: emptied('ListMultipartUploads'),
+    ListObjectsV2: emptied('ListObjectsV2'),
+    ListObjectVersions: emptied('ListObjectVersions'),
   };
 }
 

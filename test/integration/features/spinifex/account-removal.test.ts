@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { IamIdentities } from '../../../../src/auth/iam/iam-identities.ts';
 import { IAM_BUCKETS } from '../../../../src/auth/iam/records.ts';
 import { accountRemovalLines } from '../../../../src/tools/cli/commands/account-removal-text.ts';
+import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { snapshotParts } from '../../../../src/features/snapshots/start-snapshots.ts';
 import { createRestorer } from '../../../../src/objects/stored-objects.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
@@ -13,6 +14,7 @@ import { outcomeOf } from '../../../support/service-bench.ts';
 
 const SYSTEM = { account: '000000000000', principalArn: 'arn:aws:iam::000000000000:user/system' };
 const OTHER_KEY = { ...SYSTEM, principalArn: 'arn:aws:iam::000000000000:user/other' };
+const UNSAFE_KEYS = ['../other/a', '/', 'x/..', 'bell\u0007'];
 const DAY_MS = 86_400_000;
 const START_MS = Date.now();
 
@@ -113,16 +115,27 @@ async function versionsOf(Bucket) {
   return [...Versions.map(({ Key }) => Key), ...DeleteMarkers.map(({ Key }) => `marker of ${Key}`)];
 }
 
-/** Empties and deletes a bucket as Spinifex 1.17 does. Returns `ok` or the code of the first error. */
-function removeBucket(Bucket) {
-  const list = (name) =>
-    system(name, { Bucket }).catch((error) => (error.code === 'NoSuchBucket' ? {} : Promise.reject(error)));
+/**
+ * Empties and deletes a bucket as Spinifex 1.29 does, with the limits of its client. Returns `ok` or the code
+ * of the first error.
+ */
+function removeBucket(Bucket, ExpectedBucketOwner = Bucket.match(/\d{12}/)[0]) {
+  const ask = (name, more = {}) =>
+    system(name, { Bucket, ExpectedBucketOwner, ...more }).catch((error) =>
+      /^NoSuch(Bucket|Key|Upload)$/.test(error.code) ? {} : Promise.reject(error),
+    );
   const steps = async () => {
-    for (const { Key, UploadId } of (await list('ListMultipartUploads')).Uploads ?? [])
-      await system('AbortMultipartUpload', { Bucket, Key, UploadId });
-    for (const { Key } of (await list('ListObjectsV2')).Contents ?? [])
-      await system('DeleteObject', { Bucket, Key });
-    await system('DeleteBucket', { Bucket });
+    for (const { Key, UploadId } of (await ask('ListMultipartUploads')).Uploads ?? [])
+      await ask('AbortMultipartUpload', { Key, UploadId });
+    const { Status } = await ask('GetBucketVersioning');
+    const page = await ask(Status === undefined ? 'ListObjectsV2' : 'ListObjectVersions');
+    for (const { Key, VersionId } of [page.Contents, page.Versions, page.DeleteMarkers].flatMap(
+      (one) => one ?? [],
+    )) {
+      if (UNSAFE_KEYS.includes(Key)) throw new S3Error('InvalidArgument');
+      await ask('DeleteObject', { Key, ...(VersionId && { VersionId }) });
+    }
+    await ask('DeleteBucket');
   };
   return outcomeOf(steps());
 }
@@ -196,17 +209,27 @@ describe('a terminating account', () => {
     expect(await removeAccount(account)).toEqual(['ok', 'ok', 'ok']);
   });
 
-  test("does not list the keys that Spinifex's client would take for other paths, and loses them too", async () => {
-    const { bucket, put, terminate } = tenant();
-    const Bucket = await bucket('paths');
-    for (const key of ['../other/a', '/', 'x/..', 'bell\u0007']) await put(Bucket, key);
-    expect((await system('ListObjectsV2', { Bucket })).KeyCount).toBe(5);
+  test.each([false, true])("loses the keys that Spinifex's client refuses (versioned: %s)", async (locks) => {
+    const { bucket, put, ask, terminate } = tenant();
+    const Bucket = await bucket('paths', { ObjectLockEnabledForBucket: locks });
+    for (const Key of UNSAFE_KEYS) await put(Bucket, Key);
+    await ask('CreateMultipartUpload', { Bucket, Key: UNSAFE_KEYS[0] });
+    expect(await system('ListObjectsV2', { Bucket })).toMatchObject({ KeyCount: 5 });
     terminate();
-    expect(await system('ListObjectsV2', { Bucket })).toMatchObject({
-      KeyCount: 1,
-      Contents: [{ Key: 'a' }],
-    });
+    // An older Spinifex names no owner, and would take those keys for other paths.
+    expect((await system('ListObjectsV2', { Bucket })).Contents).toBeUndefined();
+    expect((await system('ListMultipartUploads', { Bucket })).Uploads).toBeUndefined();
     expect(await removeBucket(Bucket)).toBe('ok');
+  });
+
+  test('looks empty in every listing, but only to a request that names it as the owner', async () => {
+    const { account, versioned: Bucket, terminate } = await obstructingTenant();
+    const listed = (ExpectedBucketOwner) => system('ListObjectVersions', { Bucket, ExpectedBucketOwner });
+    expect((await listed(account)).Versions).toHaveLength(2);
+    terminate();
+    expect((await listed(account)).Versions).toBeUndefined();
+    expect(await outcomeOf(listed(SYSTEM.account))).toBe('AccessDenied');
+    expect(await versionsOf(Bucket)).toEqual(['a', 'a']);
   });
 
   test('keeps exactly the locked versions, which status names, and accepts no new ones', async () => {
@@ -231,8 +254,7 @@ describe('a terminating account', () => {
     terminate();
     for (let attempt = 0; attempt < 2; attempt += 1)
       expect(await removeAccount(account)).toEqual(['BucketNotEmpty']);
-    const kept = ['held', 'kept-COMPLIANCE', 'kept-GOVERNANCE'];
-    expect(await versionsOf(Bucket)).toEqual([...kept, ...kept.map((key) => `marker of ${key}`)]);
+    expect(await versionsOf(Bucket)).toEqual(['held', 'held', 'kept-COMPLIANCE', 'kept-GOVERNANCE']);
     expect(await upload()).toBe('AccessDenied');
     expect(await statusOf(account)).toEqual([
       `Removal of account ${account}: unfinished. Repeat it in Spinifex when no lock remains.`,
