@@ -11,10 +11,10 @@ import { operationNames, operations } from '../../src/contracts/operations.ts';
 
 /** The pages as they should be, by file. */
 export async function renderPages(root: string): Promise<ReadonlyMap<string, string>> {
-  const { host, meta, ...own } = SETTINGS;
+  const { host, reaper, meta, ...own } = SETTINGS;
   const parts = {
     'docs/reference/configuration.md': { settings: settingLists(own) },
-    'docs/reference/go-settings.md': { settings: settingLists({ host, meta }) },
+    'docs/reference/go-settings.md': { settings: settingLists({ host, reaper, meta }) },
     'docs/reference/metrics.md': { metrics: await metricList(root) },
     'docs/reference/troubleshooting.md': { findings: findingLists() },
     'docs/reference/s3-compatibility.md': { operations: operationLists() },

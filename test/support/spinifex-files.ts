@@ -1,4 +1,4 @@
-// `predastore.toml` as Spinifex's installer writes it: one [[host]] for each machine, with a gate, a blob and a meta node at the same ports
+// `predastore.toml` as the installer of Spinifex 1.29 writes it: one [[host]] for each machine, with a gate, a blob and a meta node at the same ports
 // everywhere. Written from what is known of it, key by key; its own strict loader takes nothing else.
 
 export interface SpinifexFile {
@@ -12,8 +12,8 @@ export interface SpinifexFile {
   readonly settings?: string;
   readonly natsUrl?: string;
   readonly region?: string;
-  /** Adds the settings of releases after 1.17, except `endpoint_port`, and some that no release has yet. */
-  readonly isNewer?: boolean;
+  /** Adds the settings that the Go version accepts and Spinifex does not write, and one that no release has. */
+  readonly hasOptionalSettings?: boolean;
 }
 
 export const SYSTEM_KEY = { accessKeyId: 'AKIASYSTEMSYSTEM0000', secretAccessKey: 'system-secret' };
@@ -24,8 +24,16 @@ const READ = '"s3:ListBucket", "s3:GetObject"';
 const WRITE = `${READ}, "s3:PutObject", "s3:DeleteObject"`;
 
 export const ADMIN_PORT = 8660;
-const NEWER_SETTINGS = `degraded_writes = true
+const OPTIONAL_SETTINGS = `degraded_writes = true
 hinted_handoff = true
+stream_range_reads = true
+
+[reaper]
+enabled = true
+workers = 0
+page_size = 0
+interval_seconds = 0
+intent_max_age_seconds = 0
 
 [repair]
 enabled = true
@@ -59,7 +67,7 @@ region = "${region}"
 [rs]
 data = ${data}
 parity = ${parity}
-${file.isNewer === true ? NEWER_SETTINGS : ''}${hosts.join('')}
+${file.hasOptionalSettings === true ? OPTIONAL_SETTINGS : ''}${hosts.join('')}
 ${bucketOf('predastore', region)}${bucketOf('northstar', region)}
 [[auth]]
 access_key_id = "${SYSTEM_KEY.accessKeyId}"
@@ -85,6 +93,10 @@ burst = 500
 rate = 50
 burst = 200
 
+[ratelimit.action."s3:DeleteObject"]
+rate = 50
+burst = 200
+
 [iam]
 nats_url = "${natsUrl}"
 nats_token = "token-of-the-cluster"
@@ -96,31 +108,35 @@ access_keys_bucket = "spinifex-iam-access-keys"
 function hostOf(
   {
     ports = { gate: 8443, meta: 7660, blob: 6660 },
-    dataDirectory = '/var/lib/spinifex/predastore',
-    isNewer = false,
+    dataDirectory = '/var/lib/spinifex/predastore/cluster',
+    machines,
   }: SpinifexFile,
   address: string,
   id: number,
   settings: string,
 ): string {
-  const roles = Object.entries(ports).map(
-    ([role, port], index) => `
+  // Machines that share the loopback interface cannot all listen on every address.
+  const ofGate = `bind_addr = "${address.startsWith('127.') ? address : '0.0.0.0'}"\nendpoint_port = 8474\n`;
+  const roles = (['gate', 'blob', 'meta'] as const).map(
+    (role, index) => `
 [[host.node]]
-id = ${(id - 1) * 3 + index + 1}
+id = ${index * machines.length + id}
 role = "${role}"
-port = ${port}
-`,
+port = ${ports[role]}
+${role === 'gate' ? ofGate : ''}`,
   );
   return `
 [[host]]
 id = ${id}
-bind_addr = "${address.startsWith('127.') ? address : '0.0.0.0'}"
+bind_addr = "${address}"
 addr = "${address}"
 data_dir = "${dataDirectory}"
 tls_cert = "${settings}/server.pem"
 tls_key = "${settings}/server.key"
 encryption_key = "${settings}/predastore/encryption.key"
-${isNewer ? `tls_ca = "${settings}/ca.pem"\nadmin_port = ${ADMIN_PORT}\n` : ''}${roles.join('')}`;
+tls_ca = "${settings}/ca.pem"
+admin_port = ${ADMIN_PORT}
+${roles.join('')}`;
 }
 
 function bucketOf(name: string, region: string): string {

@@ -1,4 +1,4 @@
-// Gives a container what Spinifex 1.17 installs on a machine, as far as the store meets it: the user, the files
+// Gives a container what Spinifex 1.29 installs on a machine, as far as the store meets it: the user, the files
 // with their owners and modes, the NATS server, the firewall, and the units with their restrictions.
 
 import { execFileSync } from 'node:child_process';
@@ -14,7 +14,7 @@ const TOKEN = 'token-of-the-cluster';
 const SETTINGS = '/etc/spinifex';
 const DATA = '/var/lib/spinifex/predastore';
 /** It stands for the data of the Go version. */
-export const GO_DATA_FILE = `${DATA}/node-2/raft.db`;
+export const GO_DATA_FILE = `${DATA}/cluster/node-3/raft.db`;
 /** The stand-in for Viperblock creates it at the end of its slow stop. */
 export const FLUSHED_FILE = '/run/viperblock-flushed';
 
@@ -52,13 +52,16 @@ const UNITS = {
     'Group=spinifex',
     'Restart=on-failure',
     'RestartSec=5',
-    'TimeoutStopSec=30',
+    'TimeoutStopSec=120',
+    'MemoryHigh=40%',
+    'MemoryMax=55%',
     ...Object.entries(STORE_VARIABLES).map(
       ([name, path]) => `Environment=SPINIFEX_PREDASTORE_${name}=${path}`,
     ),
     ...SANDBOX_SWITCHES.map((name) => `${name}=yes`),
     'CapabilityBoundingSet=',
     'KeyringMode=private',
+    'LimitNOFILE=65536',
     'LimitNPROC=4096',
     'ProtectProc=invisible',
     'ProtectSystem=strict',
@@ -75,7 +78,7 @@ table inet spinifex_filter {
   chain input {
     type filter hook input priority filter; policy drop;
     iif lo accept
-    ip saddr $spinifex_peers tcp dport { 4222, 4248 } accept
+    ip saddr $spinifex_peers tcp dport { 4222, 4248, 8474, 8660 } accept
     ip saddr $spinifex_peers udp dport { 6660, 7660 } accept
   }
 }

@@ -43,7 +43,7 @@ export const LAYOUT_TABLES: readonly string[] = [
 
 const MACHINE_NAME = /(^|_)(host|port|urls?|address(es)?|user|role_id|token|file)$|secret|password/;
 const CLUSTER_TABLES: readonly string[] = ['s3', 'ratelimit', ...Object.keys(MAINTENANCE)];
-const UNUSED_TABLES: readonly string[] = ['meta', 'quic_tickets'];
+const UNUSED_TABLES: readonly string[] = ['meta', 'reaper', 'quic_tickets'];
 const EXCEPTIONS: ReadonlyMap<string, Scope> = new Map([
   ['nats.logins', 'cluster'],
   ['nats.trust', 'cluster'],

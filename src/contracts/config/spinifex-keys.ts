@@ -9,13 +9,22 @@ import { SETTINGS } from './settings/config-file.ts';
 /** The keys of each table, by its dotted name. `*` stands for names that the operator chooses. */
 type Keys = Readonly<Record<string, readonly string[]>>;
 
-/** What the Go Predastore 1.17 accepts. All of its numbers are integers. */
-const KEYS_OF_1_17: Keys = {
-  '': ['version', 'region', 'rs', 'host', 'compaction', 's3', 'bucket', 'auth', 'iam', 'ratelimit'],
-  rs: ['data', 'parity'],
-  host: ['id', 'addr', 'bind_addr', 'data_dir', 'encryption_key', 'tls_cert', 'tls_key', 'node'],
-  'host.node': ['id', 'role', 'port', 'bind_addr', 'data_dir'],
-  compaction: ['interval_seconds'],
+/** What the Go Predastore 1.29 accepts. All of its numbers are integers. */
+const ACCEPTED_KEYS: Keys = {
+  '': [
+    ...['version', 'region', 'rs', 'host', 'repair', 'reaper', 'compaction', 'meta', 's3'],
+    ...['bucket', 'auth', 'iam', 'ratelimit'],
+  ],
+  rs: ['data', 'parity', 'degraded_writes', 'hinted_handoff', 'stream_range_reads'],
+  host: [
+    ...['id', 'addr', 'bind_addr', 'data_dir', 'encryption_key'],
+    ...['tls_cert', 'tls_key', 'tls_ca', 'admin_port', 'node'],
+  ],
+  'host.node': ['id', 'role', 'port', 'bind_addr', 'endpoint_port', 'data_dir'],
+  repair: ['enabled', 'workers', 'page_size', 'interval_seconds'],
+  reaper: ['enabled', 'workers', 'page_size', 'interval_seconds', 'intent_max_age_seconds'],
+  compaction: ['interval_seconds', 'max_bytes_per_sec', 'yield_latency_ms', 'max_yield_seconds'],
+  meta: ['snapshot_interval_seconds', 'snapshot_threshold', 'trailing_logs'],
   s3: ['enable_http2'],
   bucket: ['name', 'region', 'public', 'account_id'],
   auth: ['access_key_id', 'secret_access_key', 'account_id', 'policy'],
@@ -24,17 +33,6 @@ const KEYS_OF_1_17: Keys = {
   ratelimit: ['enabled', 'rate', 'burst', 'action'],
   'ratelimit.action': ['*'],
   'ratelimit.action.*': ['rate', 'burst'],
-};
-
-/** What later releases added. A later Spinifex writes these itself, so they may have to stay. */
-const LATER_KEYS: Keys = {
-  '': ['repair', 'meta'],
-  rs: ['degraded_writes', 'hinted_handoff'],
-  host: ['admin_port', 'tls_ca'],
-  'host.node': ['endpoint_port'],
-  compaction: ['max_bytes_per_sec', 'yield_latency_ms', 'max_yield_seconds'],
-  repair: ['enabled', 'workers', 'page_size', 'interval_seconds'],
-  meta: ['snapshot_interval_seconds', 'snapshot_threshold', 'trailing_logs'],
 };
 
 interface RefusedKey {
@@ -60,7 +58,7 @@ export function spinifexNotices(root: Section): readonly string[] {
   );
   if (later.length === 0) return notices;
   const remedy = `Unless a later Spinifex wrote them, remove them or move them to ${extra}`;
-  return [...notices, `Some keys in ${file} make Spinifex 1.17 ${effect}. ${remedy}: ${later.join(', ')}`];
+  return [...notices, `Some keys in ${file} make Spinifex 1.29 ${effect}. ${remedy}: ${later.join(', ')}`];
 }
 
 function* refusedKeys(
@@ -73,18 +71,14 @@ function* refusedKeys(
     const key = Object.hasOwn(known, '*') ? '*' : written;
     const setting = Object.hasOwn(known, key) ? known[key] : undefined;
     const name = nameOf(path, header, written, value);
-    const [isAccepted, isLater] = [KEYS_OF_1_17, LATER_KEYS].map((keys) => has(keys, path, key));
+    const isAccepted = ACCEPTED_KEYS[path]?.includes(key) === true;
     // A key that we do not know either may come from a later Spinifex.
-    if (!isAccepted) yield { name, isOurs: !isLater && setting !== undefined };
+    if (!isAccepted) yield { name, isOurs: setting !== undefined };
     else if (isFraction(value)) yield { name: `the fraction in ${name}`, isOurs: true };
-    if (setting?.settings === undefined || !(isAccepted || isLater)) continue;
+    if (setting?.settings === undefined || !isAccepted) continue;
     for (const entry of [value].flat().filter(isTable))
       yield* refusedKeys(entry, setting.settings, dotted(path, key), name);
   }
-}
-
-function has(keys: Keys, path: string, key: string): boolean {
-  return keys[path]?.includes(key) === true;
 }
 
 function isFraction(value: unknown): boolean {

@@ -48,6 +48,7 @@ export function gatewayOptionsOf(plan: GatewayPlan, runtime: Runtime): GatewayOp
     logger,
     metrics: runtime.metrics,
     exposeMetrics: config.s3.metrics,
+    metricsNeedToken: config.s3.metricsNeedToken,
     metricsToken: config.s3.metricsToken,
     pressure: plan.pressure,
     systemKeys: config.credentials.flatMap((key) =>

@@ -49,6 +49,8 @@ export interface NodeRouteOptions extends MaintenanceOptions, Pick<Runtime, 'log
   readonly exposeMetrics: boolean;
   /** The bearer token for metrics that identify tenants; without it they are not served. */
   readonly metricsToken?: string | undefined;
+  /** No metric at all is served without that token. */
+  readonly metricsNeedToken?: boolean;
   /** Supplies the answer of `/-/readyz`. If absent, the node is ready. */
   readonly readiness?: () => Readiness | Promise<Readiness>;
   /** The pages of `/-/console`. If absent, the path returns 404. */
@@ -177,15 +179,15 @@ function isBrowserVisit({ method, headers }: IncomingMessage): boolean {
 async function sendMetrics(
   { headers }: IncomingMessage,
   response: ServerResponse,
-  { metrics, metricsToken: expected }: NodeRouteOptions,
+  { metrics, metricsToken: expected, metricsNeedToken = false }: NodeRouteOptions,
 ): Promise<void> {
   const sent = BEARER.exec(headers.authorization ?? '')?.[1];
   const withTenants = expected !== undefined && sent !== undefined;
   response.setHeader('Cache-Control', 'no-store');
   // Digests have the same length, so the time of the comparison reveals nothing about the token.
-  if (withTenants && !timingSafeEqual(digestOf(expected), digestOf(sent))) {
+  if (withTenants ? !timingSafeEqual(digestOf(expected), digestOf(sent)) : metricsNeedToken) {
     response.setHeader('WWW-Authenticate', 'Bearer');
-    sendText(response, 401, 'The token is not the one in [s3] metrics_token_file.\n');
+    sendText(response, 401, 'Send the token that is in [s3] metrics_token_file.\n');
     return;
   }
   sendText(response, 200, await metrics.render({ withTenants }), 'text/plain; version=0.0.4; charset=utf-8');

@@ -40,6 +40,7 @@ beforeAll(async () => {
     const settings = join(root, address);
     await mkdir(join(settings, 'predastore'), { recursive: true });
     const { certPem, keyPem } = await issueNatsCertificate(authorityKey, [address], systemRandom);
+    await writeFile(join(settings, 'ca.pem'), ca);
     await writeFile(join(settings, 'server.pem'), certPem);
     await writeFile(join(settings, 'server.key'), keyPem, { mode: 0o640 });
     await writeFile(join(settings, 'master.key'), shared, { mode: 0o640 });
@@ -53,11 +54,18 @@ afterAll(async () => {
   await rm(root, { recursive: true });
 }, 60_000);
 
-async function start(ports, isNewer = false) {
+async function start(ports, hasOptionalSettings = false) {
   for (const [index, address] of machines.entries()) {
     const settings = join(root, address);
     const dataDirectory = join(settings, 'data');
-    const text = spinifexFile({ machines, ports, settings, dataDirectory, natsUrl: nats.urls[0], isNewer });
+    const text = spinifexFile({
+      machines,
+      ports,
+      settings,
+      dataDirectory,
+      natsUrl: nats.urls[0],
+      hasOptionalSettings,
+    });
     const file = join(settings, 'predastore', 'predastore.toml');
     await writeFile(file, text);
     const env = {
@@ -71,7 +79,7 @@ async function start(ports, isNewer = false) {
     running.push(
       spawn(process.execPath, [...NODE_PROCESS_FLAGS, ENTRY, '-host', String(index + 1)], { env, stdio }),
     );
-    if (!isNewer || index > 0) continue;
+    if (!hasOptionalSettings || index > 0) continue;
     // The first node has no quorum yet, but its admin port answers.
     await until(
       async () => (await admin(0, '/healthz').catch(() => undefined))?.code === 200,
@@ -140,7 +148,7 @@ test('the nodes form a cluster, the keys have the permissions that Spinifex expe
   expect(body.equals(await withS3(1, USUAL_PORTS, SYSTEM_KEY, read))).toBe(true);
 }, 300_000);
 
-test('the admin port of a newer file reports what the node observes', async () => {
+test('the admin port reports what the node observes', async () => {
   const untilChecks = async (code, checks) => {
     let reply;
     const fits = () => Object.entries(checks).every(([name, result]) => reply.checks[name] === result);
@@ -151,10 +159,10 @@ test('the admin port of a newer file reports what the node observes', async () =
     meta_leader: 'ok',
     meta_reachable: 'ok',
     blob_nodes: 'ok',
-    blob_node_3: 'ok',
-    blob_node_6: 'ok',
+    blob_node_4: 'ok',
+    blob_node_5: 'ok',
   };
-  const checks = { ...ok, blob_node_9: 'ok' };
+  const checks = { ...ok, blob_node_6: 'ok' };
   expect(await untilChecks(200, checks)).toEqual({ code: 200, status: 'ready', checks });
   await until(async () => (await admin(0, '/repair')).passes > 0, READY_LIMIT_MS);
   expect(await admin(0, '/repair')).toMatchObject({
@@ -165,9 +173,9 @@ test('the admin port of a newer file reports what the node observes', async () =
   // Only s3d is paused, so the metadata keeps its quorum.
   try {
     running[2].kill('SIGSTOP');
-    await untilChecks(200, { ...ok, blob_node_9: 'failed' });
+    await untilChecks(200, { ...ok, blob_node_6: 'failed' });
     running[1].kill('SIGSTOP');
-    await untilChecks(503, { blob_nodes: 'failed', blob_node_3: 'ok' });
+    await untilChecks(503, { blob_nodes: 'failed', blob_node_4: 'ok' });
     expect(await admin(0, '/healthz')).toEqual({ code: 200, status: 'ok' });
   } finally {
     for (const child of running) child.kill('SIGCONT');

@@ -178,7 +178,7 @@ function testOperation() {
       const pid = await container.run('cat /var/lib/spinifex/predastore/predastore.pid');
       expect(await container.run(`cat /proc/${pid.trim()}/cmdline`)).toContain('s3d');
       const rules = await container.run('nft list ruleset');
-      expect(rules).toContain('tcp dport { 4222, 4248, 7660, 9660 }');
+      expect(rules).toContain('tcp dport { 4222, 4248, 7660, 8474, 8660, 9660 }');
       expect(rules).not.toContain('19660');
     });
 

@@ -30,7 +30,7 @@ beforeAll(async () => {
   const host = fixtureFile(address, [8443, 7660, 6660]).replace('2\nparity = 1', '1\nparity = 0');
   const iam = `[iam]\nnats_url = "${nats.server.url}"\nnats_token = "${token}"\nmaster_key_path = "master.key"\n`;
   await writeFile(join(directory, 'master.key'), randomBytes(32), { mode: 0o600 });
-  await writeFile(file, host + iam, { mode: 0o600 });
+  await writeFile(file, `${host}${iam}[s3]\nmetrics = true\n`, { mode: 0o600 });
   cluster = await NodeProcesses.create(file, { environment: { PREDASTORE_SHARED_NATS: 'iam' } });
   await cluster.bringUp([1], 100_000);
   s3 = new S3({

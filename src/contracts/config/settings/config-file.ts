@@ -95,7 +95,20 @@ export const SETTINGS = {
 };
 
 export const CONFIG_FILE = table('The configuration file.', SETTINGS, (fields, root) => {
-  const { version: _, meta: __, rs, db, storage, host, auth, bucket, site, ratelimit, ...others } = fields;
+  const {
+    version: _,
+    meta: __,
+    reaper: ___,
+    rs,
+    db,
+    storage,
+    host,
+    auth,
+    bucket,
+    site,
+    ratelimit,
+    ...others
+  } = fields;
   const {
     gateway,
     repair: repairFields,
@@ -116,6 +129,7 @@ export const CONFIG_FILE = table('The configuration file.', SETTINGS, (fields, r
       '[meta]',
       'has no effect: NATS manages its own Raft log, and [nats] stream_messages limits the history',
     );
+  if (root.has('reaper')) root.warn('[reaper]', 'has no effect: [orphans] frees the shards of failed writes');
   return {
     ...rest,
     /** The path of the file, for messages. */

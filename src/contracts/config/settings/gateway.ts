@@ -101,7 +101,10 @@ const SETTINGS = {
     'Addresses and CIDR ranges whose X-Forwarded-For and -Proto headers are trusted (docs/guide/proxies.md).',
     { default: [], check: ipRange },
   ),
-  metrics: flag('Serve Prometheus metrics at /-/metrics (docs/guide/monitoring.md).', { default: true }),
+  metrics: flag(
+    "Serve Prometheus metrics at /-/metrics (docs/guide/monitoring.md). Unless you set it, Spinifex's file serves them only with the token.",
+    { default: true },
+  ),
   metrics_token_file: text('File with the bearer token for per-bucket and per-account metrics.', {}),
   console: flag(
     'Serve the web console at /-/console and the operator API over HTTP (docs/reference/security.md).',
@@ -220,6 +223,8 @@ export const S3 = table('The S3 endpoint of every node.', SETTINGS, (fields, sec
     plainCustomerKeys: rest.plainCustomerKeys ?? !rest.tls,
     /** The additional plain listener; `plainListenerOf` gives its address on a node. */
     http: plainListener(httpHost, httpPort, section),
+    /** Spinifex's firewall opens the S3 port to everybody. */
+    metricsNeedToken: bySpinifex('metrics') && section.root.has('iam'),
     metricsToken: metricsTokenFile && readMetricsToken(metricsTokenFile, rest.metrics, section),
   };
 });

@@ -166,6 +166,13 @@ export const MAINTENANCE = {
     // Before compression. The default is about 20,000 records a second, a seventh of the main thread.
     max_mib_per_second: number('Read throughput limit.', { ...THROUGHPUT, default: 8 }),
   }),
+  reaper: table(GO_ONLY, {
+    enabled: flag(GO_ONLY, {}),
+    workers: number(GO_ONLY, UNBOUNDED),
+    page_size: number(GO_ONLY, UNBOUNDED),
+    interval_seconds: number(GO_ONLY, UNBOUNDED),
+    intent_max_age_seconds: number(GO_ONLY, UNBOUNDED),
+  }),
   meta: table(GO_ONLY, {
     snapshot_interval_seconds: number(GO_ONLY, UNBOUNDED),
     snapshot_threshold: number(GO_ONLY, UNBOUNDED),

@@ -74,6 +74,9 @@ export const RS = table(
     hinted_handoff: flag('Go version only: validated and ignored.', {
       ignored: 'a shard whose node is down always goes to the next free node, and its record says where',
     }),
+    stream_range_reads: flag('Go version only: validated and ignored.', {
+      ignored: 'a range is always streamed',
+    }),
     // Its range depends on the other three settings.
     write_floor: {
       about: 'Write quorum: shards that must be durable before a write is acknowledged.',

@@ -90,12 +90,12 @@ const ledBy = (server) => () => Promise.resolve({ server, commitIndex: '9', appl
 withCore('the reply uses the ids of meta nodes, and has a leader only while one is observed', async () => {
   const { port } = await start();
   const status = () => probe(HOST, PORT, ca());
-  expect(await status()).toMatchObject({ node_id: '2', state: 'Candidate', leader: '', is_leader: false });
+  expect(await status()).toMatchObject({ node_id: '7', state: 'Candidate', leader: '', is_leader: false });
   port.observe(ledBy('predastore-3'));
   expect(await status()).toEqual({
-    node_id: '2',
+    node_id: '7',
     state: 'Follower',
-    leader: 'node-8',
+    leader: 'node-9',
     leader_addr: `${machines[2]}:7660`,
     term: '0',
     commit_index: '9',
@@ -103,7 +103,7 @@ withCore('the reply uses the ids of meta nodes, and has a leader only while one 
     is_leader: false,
   });
   port.observe(ledBy('predastore-1'));
-  expect(await status()).toMatchObject({ state: 'Leader', leader: 'node-2', is_leader: true });
+  expect(await status()).toMatchObject({ state: 'Leader', leader: 'node-7', is_leader: true });
   const end = port.observe(ledBy('external'));
   expect(await status()).toMatchObject({ state: 'Follower', leader: 'external', leader_addr: '' });
   end();
@@ -115,9 +115,9 @@ withGo.each(['ecdsa', 'rsa-chain'])('Go in FIPS mode gets an answer after a retr
   // On a loaded machine a probe can miss its 2 s.
   const status = () => untilValue(() => probeWithGo(`${HOST}:${PORT}`, at('root.pem')));
   const handshake = { fips: true, group: 'CurveP384', helloRetry: true };
-  expect(await status()).toMatchObject({ ...handshake, status: { node_id: '2', leader: '' } });
+  expect(await status()).toMatchObject({ ...handshake, status: { node_id: '7', leader: '' } });
   port.observe(ledBy('predastore-2'));
-  expect(await status()).toMatchObject({ status: { leader: 'node-5', commit_index: '9' } });
+  expect(await status()).toMatchObject({ status: { leader: 'node-8', commit_index: '9' } });
 });
 
 withCore('a renewed certificate is served, and an unsupported one is reported', async () => {
@@ -127,7 +127,7 @@ withCore('a renewed certificate is served, and an unsupported one is reported', 
     install(name);
     await until(async () => {
       await clock.advance(10_000);
-      return (await probe(HOST, PORT, ca(root))).node_id === '2';
+      return (await probe(HOST, PORT, ca(root))).node_id === '7';
     });
     expect(port.problem).toBeUndefined();
   }
@@ -142,7 +142,7 @@ withCore('other requests are reset, and the connection still serves the next one
   const header = Buffer.from(JSON.stringify({ later: 'x'.repeat(3_000) }));
   const prefix = Buffer.from(STATUS_REQUEST.subarray(0, 8));
   prefix.writeUInt32BE(header.length, 4);
-  expect(await request(connection, Buffer.concat([prefix, header]))).toMatchObject({ node_id: '2' });
+  expect(await request(connection, Buffer.concat([prefix, header]))).toMatchObject({ node_id: '7' });
   await expect(client('predastore-http/1.1').dial()).rejects.toThrow(/QUIC/);
 });
 
@@ -162,7 +162,7 @@ withCore('connections above the limit are refused, and all of them end after 5 s
   await expect(dial()).rejects.toThrow(/refused/);
   await clock.advance(5_000);
   await Promise.all(held.map((connection) => connection.closed()));
-  await until(async () => (await request(await dial())).node_id === '2');
+  await until(async () => (await request(await dial())).node_id === '7');
 });
 
 withCore('a port that is taken is reported, and opened once it is free', async () => {
@@ -173,7 +173,7 @@ withCore('a port that is taken is reported, and opened once it is free', async (
   await new Promise((resolve) => other.close(resolve));
   await clock.advance(5_000);
   expect(port.problem).toBeUndefined();
-  expect(await probe(HOST, PORT, ca())).toMatchObject({ node_id: '2' });
+  expect(await probe(HOST, PORT, ca())).toMatchObject({ node_id: '7' });
 });
 
 test('a node without a certificate or without the native core starts and says what it lacks', async () => {

@@ -10,6 +10,8 @@ import { NORTHSTAR_KEY, SYSTEM_KEY, spinifexFile } from '../../../support/spinif
 
 const machines = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
 const SHARED = spinifexFile({ machines });
+/** Leaves some keys of its entries to the extra file. */
+const BARE = SHARED.replace(/^(tls_ca|admin_port|endpoint_port) = .*\n/gm, '');
 let directory = '';
 const pathOf = (name: string) => join(directory, name);
 
@@ -50,14 +52,15 @@ describe('the extra file', () => {
       ['version = 1', 'transport = "tls"'],
       ['[rs]', 'write_floor = 3'],
       ['addr = "10.0.0.2"', 'admin_port = 8660\ntls_ca = "/ca.pem"'],
-      ['[[host.node]]\nid = 4', 'endpoint_port = 8444'],
+      ['[[host.node]]\nid = 2', 'endpoint_port = 8444'],
       [key, 'display_name = "DNS"'],
     ] as const;
-    const main = edits.reduce((text, [line, added]) => after(line, added, text), SHARED);
+    const main = edits.reduce((text, [line, added]) => after(line, added, text), BARE);
     const inOneFile = load({ main: main + tables + action + bucket });
     const host = '[[host]]\nid = 2\nadmin_port = 8660\ntls_ca = "/ca.pem"\n';
-    const entries = `${host}[[host.node]]\nid = 4\nendpoint_port = 8444\n[[auth]]\n${key}\ndisplay_name = "DNS"\n`;
+    const entries = `${host}[[host.node]]\nid = 2\nendpoint_port = 8444\n[[auth]]\n${key}\ndisplay_name = "DNS"\n`;
     const config = load({
+      main: BARE,
       extra: `transport = "tls"\n[rs]\nwrite_floor = 3\n${tables}${action}${bucket}${entries}`,
     });
     expect(config).toEqual({ ...inOneFile, notices: [] });
@@ -101,7 +104,7 @@ describe('the extra file', () => {
     ['[[host]]\nid = 9\nadmin_port = 8660', ': [[host]] #1 addr: is missing'],
     ['[[host]]\nadmin_port = 8660', ': [[host]] #1 id: is missing'],
     ['[[host]]\nid = 3\n[[host]]\nid = 3', ': [[host]] #2 id: 3 is used twice'],
-    ['[[host]]\nid = 2\nnode = [{ id = 4, endpoint_port = 1 }]', ': [[host]] #1 tls_ca: is missing'],
+    ['[[host]]\nid = 2\nnode = [{ id = 2, endpoint_port = 1 }]', ': [[host]] #1 tls_ca: is missing'],
     [
       '[[auth]]\naccess_key_id = "ABC"\naccount_id = "000000000007"\npolicy = [{}]',
       ': [[auth]] #1[[policy]] #1',
@@ -109,14 +112,14 @@ describe('the extra file', () => {
     ['[[storage]]\nid = 9', ': storage: conflicts with [[host]]'],
     ['[rs]\ndata = 3', ': [rs]: data + parity is 4'],
   ])('is named in the error for %j', (extra, problem) => {
-    expect(() => load({ extra })).toThrow(`${pathOf('predastore.extra.toml')}${problem}`);
+    expect(() => load({ main: BARE, extra })).toThrow(`${pathOf('predastore.extra.toml')}${problem}`);
     const { checks } = checkConfigFile(pathOf('predastore.toml'));
     expect(checks).toMatchObject([{ result: 'failed', remedy: expect.stringContaining(problem) }]);
   });
 
   test('is named in a warning about its keys, but not in an error of the shared file', () => {
     const extra = '[[host]]\nid = 3\ntls_ca = "/ca.pem"';
-    expect(load({ extra }).notices).toEqual([
+    expect(load({ main: BARE, extra }).notices).toEqual([
       expect.stringMatching(/^predastore.extra.toml: ..host.. #1 tls_ca/),
     ]);
     const main = SHARED.replace('\naddr = "10.0.0.3"', '\naddr = 3');
@@ -162,13 +165,14 @@ describe('a key that Spinifex refuses in the shared file', () => {
     );
   });
 
-  test('may come from a later Spinifex, if the Go version has it or we do not know it', () => {
-    const later = after('[[host.node]]', 'endpoint_port = 0', spinifexFile({ machines, isNewer: true }));
-    const [ours, others] = load({ main: after('[repair]', 'max_mib_per_second = 5', later) }).notices;
-    expect(ours).toMatch(/^\[repair\] max_mib_per_second in predastore.toml makes Spinifex report/);
-    expect(others).toContain('Unless a later Spinifex wrote them');
-    for (const name of ['[[host]] admin_port', '[[host.node]] endpoint_port', '[not_yet_invented]'])
-      expect(others?.split(name)).toHaveLength(2);
+  test('may come from a later Spinifex if we do not know it, and is none that the Go version has', () => {
+    const later = spinifexFile({ machines, hasOptionalSettings: true });
+    const { notices } = load({ main: after('[repair]', 'max_mib_per_second = 5', later) });
+    expect(notices.filter((notice) => notice.includes('as unreachable'))).toEqual([
+      expect.stringMatching(/^\[repair\] max_mib_per_second in predastore.toml makes Spinifex report/),
+      expect.stringMatching(/Unless a later Spinifex wrote them.*toml: \[not_yet_invented\]$/),
+    ]);
+    expect(notices.join()).not.toContain('Did you mean');
   });
 
   test('causes no warning in a file that Spinifex does not read', () => {

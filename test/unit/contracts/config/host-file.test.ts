@@ -89,8 +89,8 @@ test('other unknown parts of an access key leave its permissions as they are, an
 test('0 selects the default, as in the Go version', () => {
   const compaction = 'max_bytes_per_sec = 0\nyield_latency_ms = 0\nmax_yield_seconds = 0';
   const zeros = `[compaction]\n${compaction}\n[repair]\nworkers = 0\npage_size = 0\ninterval_seconds = 0`;
-  for (const config of [appended(zeros), after('[[host]]', 'admin_port = 0')])
-    expect(config).toEqual({ ...parse(FILE), notices: [] });
+  expect(appended(zeros)).toEqual({ ...parse(FILE), notices: [] });
+  expect(edited('admin_port = 8660', 'admin_port = 0')).toEqual(edited('admin_port = 8660', ''));
 });
 
 test('a compaction interval of 0 still means only when disk space is low', () => {
@@ -115,14 +115,12 @@ test('known settings without an equivalent say what happens instead', () => {
 });
 
 test('admin_port listens on bind_addr and may not be another port of the host', () => {
-  const { nodes } = after('[[host]]', 'admin_port = 8660');
-  expect(nodes.map((node) => node.adminListener)).toEqual([
-    { host: '0.0.0.0', port: 8660 },
-    undefined,
-    undefined,
-  ]);
+  const { nodes } = edited('bind_addr = "10.0.0.1"', 'bind_addr = "0.0.0.0"');
+  expect(nodes.map((node) => node.adminListener)).toEqual(
+    ['0.0.0.0', '10.0.0.2', '10.0.0.3'].map((host) => ({ host, port: 8660 })),
+  );
   for (const port of [8443, 9660])
-    expect(() => after('[[host]]', `admin_port = ${port}`)).toThrow('is used twice on this host');
+    expect(() => edited('admin_port = 8660', `admin_port = ${port}`)).toThrow('is used twice on this host');
 });
 
 test('the check of variables names an unknown one of Spinifex', () => {

@@ -54,6 +54,13 @@ test.each([2, 4, 5, 7])('%i machines are accepted', (count) => {
   expect(config.s3).toMatchObject({ minTlsVersion: 'TLSv1.3', pathStyleHosts: ['*'] });
 });
 
+test("metrics need the token under Spinifex's file, unless the operator turns them on", () => {
+  const text = spinifexFile({ machines });
+  expect(parse(text).s3.metricsNeedToken).toBe(true);
+  expect(parse(`${text}[s3]\nmetrics = true`).s3.metricsNeedToken).toBe(false);
+  expect(parse(fixtureFile('127.0.0.1', [8443, 7660, 6660, 6661, 6662])).s3.metricsNeedToken).toBe(false);
+});
+
 test('several blob nodes of one host are nodes of one process, with ids that stay', () => {
   const config = parse(fixtureFile('127.0.0.1', [8443, 7660, 6660, 6661, 6662]));
   expect(processNodes(config).map(({ id }) => id)).toEqual([1]);

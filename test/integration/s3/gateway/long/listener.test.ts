@@ -356,6 +356,25 @@ describe('probes', () => {
   });
 
   test.each([
+    [undefined, 'Bearer undefined', 401],
+    ['the-right-token', '', 401],
+    ['the-right-token', 'Bearer the-right-token', 200],
+  ])('metrics that need the token %s, asked with "%s"', async (metricsToken, authorization, status) => {
+    const gateway = await startGateway({
+      metrics: createMetrics(),
+      exposeMetrics: true,
+      metricsNeedToken: true,
+      metricsToken,
+    });
+    try {
+      const reply = await fetch(`${gateway.endpoint}/-/metrics`, { headers: { authorization } });
+      expect([reply.status, (await reply.text()).includes('predastore_')]).toEqual([status, status === 200]);
+    } finally {
+      await gateway.close();
+    }
+  });
+
+  test.each([
     ['no token', 'the-right-token', undefined, [200, false]],
     ['the token', 'the-right-token', 'Bearer the-right-token', [200, true]],
     ['a part of the token', 'the-right-token', 'Bearer the-right', [401, false]],
