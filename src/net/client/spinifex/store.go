@@ -6,6 +6,7 @@ package spinifex
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 
 	"github.com/aws/aws-sdk-go/aws"
@@ -57,6 +58,57 @@ func (s *Store) HeadObject(ctx context.Context, input *s3.HeadObjectInput) (*s3.
 // PutObject stores an object.
 func (s *Store) PutObject(ctx context.Context, input *s3.PutObjectInput) (*s3.PutObjectOutput, error) {
 	return call[s3.PutObjectOutput](ctx, s.client.PutObject, input)
+}
+
+// Condition is satisfied by Spinifex's WriteCondition, which this module does not import.
+type Condition interface{ ~condition }
+
+type condition = struct {
+	IfMatch     string
+	IfNoneMatch bool
+}
+
+// ConditionalStore adds the method that Spinifex needs for the records of volumes. Spinifex looks
+// for it at run time, so it must have Spinifex's own type C as its parameter.
+type ConditionalStore[C Condition] struct {
+	*Store
+	refused error
+}
+
+// WithConditions extends a store. refused is the error by which Spinifex recognizes a failed condition.
+func WithConditions[C Condition](store *Store, refused error) *ConditionalStore[C] {
+	if store == nil || refused == nil {
+		panic("spinifex.WithConditions needs a store and the error for a failed condition")
+	}
+	return &ConditionalStore[C]{Store: store, refused: refused}
+}
+
+// PutObjectIf stores an object if its key has the ETag IfMatch or, with IfNoneMatch, does not exist.
+// The error for a failed condition and that for a missing object both mean that nothing was written.
+func (s *ConditionalStore[C]) PutObjectIf(ctx context.Context, input *s3.PutObjectInput, given C) (*s3.PutObjectOutput, error) {
+	wanted := condition(given)
+	if wanted.IfNoneMatch == (wanted.IfMatch != "") {
+		return nil, awserr.New(request.InvalidParameterErrCode, "Set either IfMatch or IfNoneMatch", nil)
+	}
+	put := func(ctx context.Context, input *predastore.PutObjectInput) (*predastore.PutObjectOutput, error) {
+		input.IfMatch = wanted.IfMatch
+		if wanted.IfNoneMatch {
+			input.IfNoneMatch = "*"
+		}
+		return s.client.PutObject(ctx, input)
+	}
+	output, err := call[s3.PutObjectOutput](ctx, put, input)
+	var cause *predastore.Error
+	if !errors.As(err, &cause) || cause.OutcomeUnknown {
+		return output, err
+	}
+	switch cause.Code {
+	case "PreconditionFailed", "ConditionalRequestConflict":
+		return nil, fmt.Errorf("%w: %w", s.refused, err)
+	case "NoSuchKey":
+		return nil, s.noSuchKey(aws.StringValue(input.Key))
+	}
+	return nil, err
 }
 
 // DeleteObject deletes an object. As in S3, it succeeds for a missing one unless it has a condition.

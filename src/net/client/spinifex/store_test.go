@@ -69,6 +69,37 @@ func codeOf(err error) string {
 	return fmt.Sprint(err)
 }
 
+// writeCondition has the form of Spinifex's type.
+type writeCondition struct {
+	IfMatch     string
+	IfNoneMatch bool
+}
+
+func TestConditionalPut(t *testing.T) {
+	plain, bucket := openStore(t)
+	refused := errors.New("refused")
+	store, key := WithConditions[writeCondition](plain, refused), aws.String("record")
+	put := func(text string, condition writeCondition) (*s3.PutObjectOutput, error) {
+		return store.PutObjectIf(t.Context(), &s3.PutObjectInput{Bucket: bucket, Key: key, Body: strings.NewReader(text)}, condition)
+	}
+	absent := writeCondition{IfNoneMatch: true}
+	expect(t, "a change of nothing", codeOf(errorOf(put("lost", writeCondition{IfMatch: `"0"`}))), "missing record")
+	first, err := put("first", absent)
+	succeed(t, err)
+	unchanged := writeCondition{IfMatch: *first.ETag}
+	second, err := put("second", unchanged)
+	succeed(t, err)
+	for _, condition := range []writeCondition{absent, unchanged} {
+		expect(t, "being refused", errors.Is(errorOf(put("lost", condition)), refused), true)
+	}
+	for _, condition := range []writeCondition{{}, {IfMatch: *second.ETag, IfNoneMatch: true}} {
+		expect(t, "an unclear condition", codeOf(errorOf(put("lost", condition))), "InvalidParameter")
+	}
+	head, err := store.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: bucket, Key: key})
+	succeed(t, err)
+	expect(t, "the ETag", *head.ETag, *second.ETag)
+}
+
 func TestObjectsOfEverySize(t *testing.T) {
 	store, bucket := openStore(t)
 	ctx, key := t.Context(), aws.String("a b/ü+")
