@@ -91,7 +91,9 @@ export async function startIdentities(
   });
   const spinifex = config.iam && (await startSpinifex(config.iam, { bus, name }, runtime));
   const confirming = confirmingAbsence(records, made);
+  const closed = spinifex === undefined ? [] : [spinifex.identities.closedAccounts];
   const chain = new IdentityChain([
+    ...closed,
     configured,
     made,
     ...(spinifex === undefined ? [] : [spinifex.identities]),
@@ -108,7 +110,7 @@ export async function startIdentities(
       clock: { nowMs },
       tokens,
       tables: sessionTables,
-      keys: new IdentityChain([configured, made, confirming]),
+      keys: new IdentityChain([...closed, configured, made, confirming]),
       spinifex: spinifex?.identities,
       logger,
     });

@@ -97,6 +97,8 @@ export class AccessBench {
       identities: options.identities ?? identities.identities,
       ...(identities.sessions && { sessions: identities.sessions }),
       accounts: identities.accounts,
+      // No key removes accounts here.
+      ...(iam && { accountRemoval: { principals: new Set() } }),
     });
     const verifier = new SignatureVerifier({
       credentials: identities.credentials,

@@ -1,4 +1,4 @@
-// Writes IAM records into KV buckets. Each one is a record that Spinifex 1.17 wrote (spinifex-records.json),
+// Writes IAM records into KV buckets. Each one is a record that Spinifex 1.29 wrote (spinifex-records.json),
 // with other names, grants and secrets.
 
 import { createCipheriv, createHmac, randomBytes } from 'node:crypto';
@@ -90,6 +90,12 @@ export class SpinifexIam {
     return this.#putLikeSample('spinifex-accounts', accountId, { account_id: accountId, status });
   }
 
+  /** Spinifex has no principal without an account. */
+  async #ensureAccount(accountId: string): Promise<void> {
+    if ((await this.#buckets.get('spinifex-accounts')?.get(accountId)) === null)
+      await this.account(accountId);
+  }
+
   async user(
     accountId: string,
     name: string,
@@ -99,6 +105,7 @@ export class SpinifexIam {
       readonly id?: string;
     } = {},
   ): Promise<string> {
+    await this.#ensureAccount(accountId);
     const path = grants.path ?? '/';
     const arn = `arn:aws:iam::${accountId}:user${path}${name}`;
     await this.#putLikeSample('spinifex-iam-users', `${accountId}.${name}`, {
@@ -143,6 +150,7 @@ export class SpinifexIam {
     name: string,
     grants: Grants & { readonly id?: string } = {},
   ): Promise<string> {
+    await this.#ensureAccount(accountId);
     const arn = `arn:aws:iam::${accountId}:role/${name}`;
     await this.#putLikeSample('spinifex-iam-roles', `${accountId}.${name}`, {
       role_name: name,
@@ -175,6 +183,7 @@ export class SpinifexIam {
     await this.put('spinifex-iam-session-credentials', id, {
       ...CAPTURED.buckets['spinifex-iam-session-credentials'].values[sample.accessKeyId],
       access_key_id: id,
+      user_id: undefined,
       secret_encrypted: this.seal(secret),
       session_token_hmac: createHmac('sha256', this.masterKey).update(token).digest('base64'),
       expires_at: new Date(Date.now() + 3_600_000).toISOString(),

@@ -2,8 +2,10 @@
 
 import type { RecordCache } from './record-cache.ts';
 import { DENIES_EVERYTHING } from './record-fields.ts';
-import { parseIdentityPolicy, type Policy } from '../policy/document.ts';
+import type { Policy } from '../policy/document.ts';
 import type { Logger } from '../../base/platform/log.ts';
+
+export const MANAGED_BY_AWS = 'arn:aws:iam::aws:policy/';
 
 /** Where permissions of a user, a group or a role come from. */
 export interface GrantSource {
@@ -33,7 +35,8 @@ export class GrantReader {
   }
 
   async #attached(accountId: string, arn: string): Promise<Policy | undefined> {
-    if (isManagedByAws(arn)) return managedPolicy(arn);
+    // Spinifex has no document for these, and they grant nothing in the Go version.
+    if (arn.startsWith(MANAGED_BY_AWS)) return undefined;
     const named = parsePolicyArn(arn);
     const record =
       named?.accountId === accountId ? await this.#policies.get(recordKey(accountId, named.name)) : undefined;
@@ -46,41 +49,6 @@ export class GrantReader {
     }
     return record.policy;
   }
-}
-
-// The AWS managed policies that grant S3 permissions. All other managed policies grant nothing here.
-//
-// Source: https://docs.aws.amazon.com/aws-managed-policy/latest/reference/ (AdministratorAccess,
-// AmazonS3FullAccess, AmazonS3ReadOnlyAccess).
-
-const PREFIX = 'arn:aws:iam::aws:policy/';
-
-const ALLOWED_ACTIONS: ReadonlyMap<string, readonly string[]> = new Map([
-  [`${PREFIX}AdministratorAccess`, ['*']],
-  [`${PREFIX}AmazonS3FullAccess`, ['s3:*']],
-  [`${PREFIX}AmazonS3ReadOnlyAccess`, ['s3:Get*', 's3:List*', 's3:Describe*']],
-]);
-
-const POLICIES: ReadonlyMap<string, Policy> = new Map(
-  [...ALLOWED_ACTIONS.keys()].map((arn) => [
-    arn,
-    parseIdentityPolicy(JSON.stringify({ Version: '2012-10-17', Statement: [managedStatement(arn)] })),
-  ]),
-);
-
-/** The only statement of a managed policy, as in its document. */
-export function managedStatement(arn: string): object | undefined {
-  const actions = ALLOWED_ACTIONS.get(arn);
-  return actions && { Effect: 'Allow', Action: actions, Resource: '*' };
-}
-
-export function isManagedByAws(arn: string): boolean {
-  return arn.startsWith(PREFIX);
-}
-
-/** Undefined for a policy that grants no S3 permission. */
-export function managedPolicy(arn: string): Policy | undefined {
-  return POLICIES.get(arn);
 }
 
 // ARNs of IAM principals and policies, and the keys that Spinifex keeps their records under:

@@ -21,6 +21,7 @@ import { RecordSource, type BucketInspection, type SourceOptions } from './recor
 import {
   KNOWN_VERSION,
   type IamBucket,
+  type Records,
   type SpinifexRoleRecord,
   type RoleSession,
   type UserRecord,
@@ -30,6 +31,8 @@ import {
 /** Spinifex writes keys of users as AKIA… and those of sessions as ASIA…, in buckets of their own. */
 const USER_KEY = /^AKIA[A-Z0-9]{8,124}$/;
 const SESSION_KEY = /^ASIA[A-Z0-9]{8,124}$/;
+/** Spinifex never closes these, and the guests' disks must not depend on their records. */
+const PLATFORM_ACCOUNTS: ReadonlySet<string> = new Set(['000000000000', '000000000001']);
 const IDENTITIES_MAX = 10_000;
 /** The precision of a user's `created_at`. */
 const CREATED_PRECISION_MS = 1000;
@@ -100,6 +103,18 @@ export class IamIdentities implements CredentialSource, IdentitySource {
     if (this.#caches().every((cache) => cache.live)) cacheRead(this.#resolved, name, resolving);
     return resolving;
   }
+
+  /**
+   * A source to put before the store's own keys, which suspends those of an account that is not active. They
+   * must work without Spinifex's NATS system, so it says nothing while the accounts are not watched.
+   */
+  readonly closedAccounts: CredentialSource & IdentitySource = {
+    find: () => undefined,
+    identityOf: (accountId) => {
+      if (!this.#accounts.live || PLATFORM_ACCOUNTS.has(accountId)) return undefined;
+      return this.#accounts.get(accountId).then((account) => (isClosed(account) ? 'suspended' : undefined));
+    },
+  };
 
   /** Whether Spinifex is removing the account. Deletions depend on this, so it is never cached. */
   async isTerminating(accountId: string): Promise<boolean> {
@@ -175,11 +190,14 @@ export class IamIdentities implements CredentialSource, IdentitySource {
 
   async #resolve(accountId: string, arn: string | undefined): Promise<ResolvedIdentity | undefined> {
     const account = await this.#accounts.get(accountId);
-    if (account !== undefined && account.status !== 'ACTIVE') return 'suspended';
+    if (isClosed(account)) return 'suspended';
     if (arn === undefined || isRootArn(arn)) {
       return account === undefined ? undefined : { caller: accountCaller(accountId) };
     }
-    return accountOfArn(arn) === accountId ? this.#resolvePrincipal(accountId, arn) : undefined;
+    const identity =
+      accountOfArn(arn) === accountId ? await this.#resolvePrincipal(accountId, arn) : undefined;
+    if (identity === undefined) return undefined;
+    return account === undefined ? 'suspended' : { ...identity, neverOperator: true };
   }
 
   async #resolvePrincipal(accountId: string, arn: string): Promise<Identity | undefined> {
@@ -243,6 +261,10 @@ export class IamIdentities implements CredentialSource, IdentitySource {
     const fits = named?.kind === 'role' && named.accountId === accountId && named.name === name;
     return fits && role?.roleName === name ? role : undefined;
   }
+}
+
+function isClosed(account: Records['accounts'] | undefined): boolean {
+  return account !== undefined && account.status !== 'ACTIVE';
 }
 
 function credentialOf(

@@ -8,6 +8,7 @@ import { ACCOUNT_ID_PATTERN } from '../../base/core/ids.ts';
 import { IAM_LIST_MAX, IAM_RECORD_BYTES_MAX } from '../../base/core/limits.ts';
 import { isoTimeMs } from '../../base/core/time-text.ts';
 import { parseIdentityPolicy, PolicyProblem, type Json, type Policy } from '../policy/document.ts';
+import { parseSpinifexPolicy } from '../policy/spinifex-policy.ts';
 import type { SecretBox } from './secret-box.ts';
 import { anyFields, isObject, parsed } from '../../contracts/stored-fields.ts';
 
@@ -31,7 +32,7 @@ export const DENIES_EVERYTHING: Policy = parseIdentityPolicy(
 );
 
 /**
- * Likely names for the features of AWS that restrict a principal. Spinifex 1.17 has none of these features.
+ * Likely names for the features of AWS that restrict a principal. Spinifex 1.29 has none of these features.
  * Ignoring one would grant too much, so a record is refused if it sets such a field and its reader does not
  * use it.
  */
@@ -161,7 +162,7 @@ export class Fields {
 
   #parsePolicy(field: string, text: string): Policy {
     try {
-      return parseIdentityPolicy(text);
+      return parseSpinifexPolicy(text);
     } catch (error) {
       if (!(error instanceof PolicyProblem)) throw error;
       this.policyProblem ??= { field, reason: `has an invalid policy (${error.message})` };

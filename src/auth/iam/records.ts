@@ -1,5 +1,5 @@
 // Declares the records of Spinifex's IAM buckets, limited to the fields that affect access to S3. The samples
-// in test/support/spinifex-records.json show what Spinifex 1.17 writes.
+// in test/support/spinifex-records.json show what Spinifex 1.29 writes.
 
 import { isRootArn } from '../identity.ts';
 import { parsePrincipalArn, type GrantSource, type PolicyRecord, type PrincipalName } from './grants.ts';

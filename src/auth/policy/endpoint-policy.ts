@@ -2,7 +2,8 @@
 // so does every request that reaches a node over NATS.
 
 import { LRUCache } from 'lru-cache';
-import { parseEndpointPolicy, type Policy } from './document.ts';
+import type { Policy } from './document.ts';
+import { parseSpinifexEndpointPolicy } from './spinifex-policy.ts';
 
 const POLICIES_MAX = 1024;
 /** A hundred policies of the greatest size. */
@@ -18,7 +19,7 @@ const compiled = new LRUCache<string, Policy>({
 export function endpointPolicyOf(text: string): Policy {
   const known = compiled.get(text);
   if (known !== undefined) return known;
-  const policy = parseEndpointPolicy(text);
+  const policy = parseSpinifexEndpointPolicy(text);
   compiled.set(text, policy);
   return policy;
 }

@@ -129,10 +129,10 @@ export const POLICY_VALUES_MAX = 512;
 /** AWS: "An ACL can have up to 100 grants". */
 export const ACL_GRANTS_MAX = 100;
 /**
- * One record of an IAM bucket: a role with its inline policies (AWS: 10 240 characters) and trust policy fits
- * many times.
+ * One record of an IAM bucket. It is the payload limit of Spinifex's NATS system, because a policy holds all
+ * its versions, with any amount of white space.
  */
-export const IAM_RECORD_BYTES_MAX = 256 * KIB;
+export const IAM_RECORD_BYTES_MAX = 1024 * KIB;
 /** Policies, groups or inline documents of one principal. AWS allows 20, 10 and as many as fit 10 KiB. */
 export const IAM_LIST_MAX = 256;
 /** Records remembered of each IAM bucket: some KiB each, so that a process holds at most some tens of MiB. */

@@ -3,13 +3,24 @@
 // As at AWS, the inline policy and the managed policies add up, and the session gets what both their sum and
 // its role allow.
 
-import { managedStatement } from '../../auth/iam/grants.ts';
+import { MANAGED_BY_AWS } from '../../auth/iam/grants.ts';
 import { PolicyProblem, VERSION_WITH_VARIABLES } from '../../auth/policy/document.ts';
 import { openEnforceable } from '../../auth/policy/enforceable.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 
 type Policies = Pick<RequestOf<'AssumeRole'>, 'Policy' | 'PolicyArns'>;
+
+/**
+ * The policies of AWS that grant S3 permissions.
+ *
+ * Source: https://docs.aws.amazon.com/aws-managed-policy/latest/reference/
+ */
+const MANAGED_ACTIONS: ReadonlyMap<string, readonly string[]> = new Map([
+  [`${MANAGED_BY_AWS}AdministratorAccess`, ['*']],
+  [`${MANAGED_BY_AWS}AmazonS3FullAccess`, ['s3:*']],
+  [`${MANAGED_BY_AWS}AmazonS3ReadOnlyAccess`, ['s3:Get*', 's3:List*', 's3:Describe*']],
+]);
 
 /** Undefined if the request does not restrict its session. */
 export function sessionPolicyOf(request: Policies): string | undefined {
@@ -32,7 +43,11 @@ export function federationPolicyOf(request: Policies): string {
 function combined({ Policy: text, PolicyArns: arns = [] }: Policies, ...more: readonly object[]): string {
   const { version, statements } =
     text === undefined ? { version: VERSION_WITH_VARIABLES, statements: [] } : inlinePolicyOf(text);
-  const managed = arns.map(({ arn }) => managedStatement(arn) ?? unknownPolicy());
+  const managed = arns.map(({ arn }) => ({
+    Effect: 'Allow',
+    Action: MANAGED_ACTIONS.get(arn) ?? unknownPolicy(),
+    Resource: '*',
+  }));
   return JSON.stringify({ Version: version, Statement: [...statements, ...managed, ...more] });
 }
 

@@ -1,4 +1,4 @@
-// The records that Spinifex 1.17 wrote are accepted. Records of other forms are refused and reported.
+// The records that Spinifex 1.29 wrote are accepted. Records of other forms are refused and reported.
 
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -64,7 +64,7 @@ async function listBecomes(keys, wanted) {
   );
 }
 
-describe('the records of Spinifex 1.17', () => {
+describe('the records of Spinifex 1.29', () => {
   test.each([
     ...['admin', 'alice', 'bob', 'carol', 'replaced'].map((name) => [name, 'ok']),
     ...['admin', 'alice', 'bob', 'role', 'instance'].map((name) => [`${name} session`, 'ok']),
@@ -87,7 +87,7 @@ describe('the records of Spinifex 1.17', () => {
   });
 });
 
-test('a session belongs to the earlier of two users that were created in its second', async () => {
+test('a session without a user id belongs to the earlier of two users that were created in its second', async () => {
   const key = `${ACCOUNT}.quick`;
   const record = (await stored(USERS, `${ACCOUNT}.alice`)).json();
   Object.assign(record, { user_name: 'quick', arn: `arn:aws:iam::${ACCOUNT}:user/quick` });

@@ -116,8 +116,9 @@ class BucketDeletion {
 }
 
 /**
- * Removes the settings by which other accounts, anonymous callers and access logs could fill the bucket as
- * fast as it is emptied. Without `ownership`, the ACLs of objects have no effect. Undefined if it has none.
+ * Removes the access log, which could fill a bucket as fast as it is emptied, and the grants, which would
+ * apply again if the account outlives its record through a key of this store. Without `ownership`, the ACLs
+ * of objects have no effect. Undefined if it has none.
  */
 function madePrivate(bucket: BucketRecord): BucketRecord | undefined {
   const { policy, acl, ownership, logging, ...settings } = bucket.settings ?? {};

@@ -12,6 +12,7 @@
 //  6. Policies and ACLs do not stop the removal of a Spinifex account (./account-remover.ts).
 //  7. In MinIO's dialect, a stored `/a` receives requests that would otherwise reach `a`. Policies must
 //     therefore allow both names.
+//  8. No grant opens the buckets of an account that Spinifex has closed or removed.
 
 import type { CallContext, OperationCall } from '../../../net/bus/rpc/operation.ts';
 import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
@@ -33,6 +34,7 @@ import { accountOfArn, isRootArn, type Identity } from '../../../auth/identity.t
 import { endpointPolicyOf } from '../../../auth/policy/endpoint-policy.ts';
 import { accountCaller, ANONYMOUS, LOGGING_SERVICE } from '../../../auth/policy/principal.ts';
 import { isRemoving } from './account-remover.ts';
+import { isClosed } from './closed-accounts.ts';
 import { leasedRecordOf } from '../fast-reads/leased-reads.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
 import { hasDefaultGrants, isGrantedByDefault } from '../multipart/default-grants.ts';
@@ -98,9 +100,7 @@ export async function authorizeOwnBucket(
   action: string,
 ): Promise<BucketRecord> {
   const bucket = await authorizeCurrentBucket(parts, call, request, action);
-  if (!isOfEveryAccount(parts, call.context) && accountOf(call.context) !== bucket.account) {
-    throw new S3Error('MethodNotAllowed');
-  }
+  if (!actsAsOwner(parts, call.context, bucket)) throw new S3Error('MethodNotAllowed');
   return bucket;
 }
 
@@ -401,17 +401,20 @@ interface Question {
 }
 
 /** Returns the first denied access check, or undefined if the request is allowed. */
-function refusalOf(
+async function refusalOf(
   parts: ServiceParts,
   call: OperationCall,
   question: Question,
 ): Promise<AccessRequest | undefined> {
   const key = question.request['Key'];
-  const asSent = refusalOfName(parts, call, question);
-  if (!parts.minioDialect || !hasSlash(key)) return asSent;
-  return asSent.then(
-    (found) => found ?? refusalOfName(parts, call, { ...question, alias: withoutSlash(key) }),
-  );
+  let refusal = await refusalOfName(parts, call, question);
+  if (parts.minioDialect && hasSlash(key))
+    refusal ??= await refusalOfName(parts, call, { ...question, alias: withoutSlash(key) });
+  // The caller's own account was checked with its identity.
+  if (refusal !== undefined || actsAsOwner(parts, call.context, question.bucket)) return refusal;
+  return (await isClosed(parts, question.bucket.account))
+    ? questionOf(parts, call, question, 'unknown')
+    : undefined;
 }
 
 async function refusalOfName(
@@ -442,7 +445,7 @@ async function firstRefusal(
     return checkSnapshotAccess(parts.objects, question, (action, request, object) =>
       questionOf(parts, call, { ...question, action, request }, object),
     );
-  const actions = requiredActions(question.action, question.request);
+  const actions = requiredActions(question.action, question.request, question.identity);
   const creates = question.action === 's3:PutObject';
   for (const action of actions) {
     const asked = action === question.action ? question : { ...question, action };
@@ -528,7 +531,7 @@ export function endpointCheckOf(
   };
 }
 
-function whoIs(identity: Identity | undefined): Pick<Parameters<typeof authorize>[0], 'caller' | 'identity'> {
+function whoIs(identity: Identity | undefined): Pick<AccessRequest, 'caller' | 'identity'> {
   return { caller: identity?.caller ?? ANONYMOUS, identity: identity?.policies };
 }
 

@@ -7,6 +7,7 @@
 // https://docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-delete-enforce.html.
 
 import { denialOf, type AccessRequest } from '../../../auth/authorize.ts';
+import type { Identity } from '../../../auth/identity.ts';
 
 type Request = Readonly<Record<string, unknown>>;
 
@@ -46,8 +47,9 @@ const BUCKET_EXTRAS: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** All permissions that a request needs; the first is the one of its operation. */
-export function requiredActions(action: string, request: Request): readonly string[] {
-  if (action === 's3:PutObject') return [action, ...extrasOf(request, EXTRAS), ...conditionActions(request)];
+export function requiredActions(action: string, request: Request, identity?: Identity): readonly string[] {
+  if (action === 's3:PutObject')
+    return [action, ...extrasOf(request, EXTRAS), ...conditionActions(request, identity)];
   if (action === 's3:CreateBucket') return [action, ...extrasOf(request, BUCKET_EXTRAS)];
   const ofVersion = request['VersionId'] === undefined ? undefined : OF_VERSION.get(action);
   const own = ofVersion ?? action;
@@ -77,10 +79,11 @@ export function isAclWaived(refusal: AccessRequest, request: Request, bucketOwne
 
 /**
  * A precondition on an object's properties needs read permission. `*` does not, since it tests only
- * existence.
+ * existence. For Spinifex's principals, `If-Match: *` of a write does, as in the Go version.
  */
-function conditionActions(request: Request): readonly string[] {
+function conditionActions(request: Request, identity?: Identity): readonly string[] {
   const { IfMatch, IfNoneMatch, IfMatchLastModifiedTime, IfMatchSize, VersionId } = request;
+  if (identity?.caller.ofSpinifex === true && IfMatch === '*') return ['s3:GetObject'];
   const asksTag = [IfMatch, IfNoneMatch].some((tag) => tag !== undefined && tag !== '*');
   if (!asksTag && IfMatchLastModifiedTime === undefined && IfMatchSize === undefined) return [];
   return [VersionId === undefined ? 's3:GetObject' : 's3:GetObjectVersion'];

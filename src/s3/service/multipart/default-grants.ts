@@ -8,7 +8,8 @@
 //   2. A Deny prevails, and a VPC endpoint's policy must allow the action.
 //   3. A session counts as the initiator only while it may write the key. Callers choose the names of their
 //      sessions, so sessions with different policies can have one ARN.
-//   4. A user from MinIO has none of these permissions, because MinIO has no such rule.
+//   4. A user from MinIO or of Spinifex has none of these permissions, because its policies were written
+//      for a store without this rule.
 
 import { denialOf, type AccessRequest, type Denial } from '../../../auth/authorize.ts';
 import type { Identity } from '../../../auth/identity.ts';
@@ -64,7 +65,7 @@ export async function isGrantedByDefault(
 }
 
 function isExempt({ bucket, identity }: CallerQuestion): boolean {
-  return isSnapshotBucket(bucket) || identity?.isFromMinio === true;
+  return isSnapshotBucket(bucket) || identity?.isFromMinio === true || identity?.caller.ofSpinifex === true;
 }
 
 /** An upload from before cluster version 5 has only the ARN. */

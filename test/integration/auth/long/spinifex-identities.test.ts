@@ -5,6 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import {
   CreateBucketCommand,
+  DeleteObjectsCommand,
+  PutBucketPolicyCommand,
   GetObjectCommand,
   ListBucketsCommand,
   ListObjectsV2Command,
@@ -14,6 +16,7 @@ import {
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { Kvm } from '@nats-io/kv';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
+import { isOperator } from '../../../../src/s3/service/access/operators.ts';
 import { AccessBench, outcomeOf, type Keys } from '../../../support/access-bench.ts';
 import { awsSigner } from '../../../support/aws-signer.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
@@ -120,7 +123,13 @@ describe('the permissions of a user', () => {
         return person({ groups: ['readers', 'nobody-made-this-group'] });
       },
     ],
-    ['a policy that AWS manages', () => person({ attached: [`${ADVICE}/AmazonS3ReadOnlyAccess`] })],
+    [
+      'a policy with the white space that Spinifex does not count',
+      () =>
+        person(
+          inline(JSON.stringify(statement('Allow', 's3:GetObject')).replace(',', `,${'\n'.repeat(131_000)}`)),
+        ),
+    ],
     ['an account path', () => person({ ...inline(statement('Allow', 's3:GetObject')), path: '/team/a/' })],
   ])('come from %s', async (_from, make) => {
     const { s3, arn } = await make();
@@ -133,9 +142,9 @@ describe('the permissions of a user', () => {
     expect([await read(s3), await readOverNats(arn), await list(s3)]).toEqual([DENIED, 'AccessDenied', 'ok']);
   });
 
-  test('are neither granted nor reduced by an unknown AWS policy', async () => {
+  test('are neither granted nor reduced by a policy that AWS manages', async () => {
     const { s3 } = await person({
-      attached: [`${ADVICE}/AmazonEKSWorkerNodePolicy`],
+      attached: [`${ADVICE}/AmazonEKSWorkerNodePolicy`, `${ADVICE}/AdministratorAccess`],
       ...inline(statement('Allow', 's3:ListBucket')),
     });
     expect([await list(s3), await read(s3)]).toEqual(['ok', DENIED]);
@@ -185,13 +194,36 @@ describe('the permissions of a user', () => {
       DENIED,
     ],
     [
-      'its own name',
-      statement('Allow', 's3:*', { Condition: { StringLike: { 'aws:username': 'user*' } } }),
+      'its own id',
+      statement('Allow', 's3:*', { Condition: { StringLike: { 'aws:userid': 'AIDAUSER*' } } }),
       'ok',
     ],
   ])('are evaluated by %s', async (_what, document, expected) => {
     const { s3 } = await person(inline(document));
     expect(await read(s3)).toBe(expected);
+  });
+
+  test('include none that AWS implies and the Go version does not', async () => {
+    const { arn } = await person(inline(statement('Allow', 's3:PutObject')));
+    const ask = async (name, more) =>
+      (
+        await bench.bench.ask(
+          name,
+          { Bucket: 'photos', Key: 'cat', ...more },
+          { principalArn: arn, body: 'meow' },
+        )
+      ).result;
+    // A writer that has those permissions would get NoSuchUpload.
+    const UploadId = 'unknown';
+    for (const [name, more] of [
+      ['ListParts', { UploadId }],
+      ['AbortMultipartUpload', { UploadId }],
+      ['PutObject', { IfMatch: '*' }],
+    ])
+      await expect(ask(name, more)).rejects.toMatchObject({ code: 'AccessDenied' });
+    const ofSystem = await person(inline(EVERYTHING), '000000000000');
+    const context = { accountId: '000000000000', principalArn: ofSystem.arn };
+    expect(await isOperator(bench.bench.parts, context, 'AdminStatus')).toBe(false);
   });
 
   test('stay within the account, which owns the buckets that the user creates', async () => {
@@ -244,6 +276,42 @@ describe('a change', () => {
     expect(await bench.nats('ListBuckets', {}, { accountId: account })).toBe('AccessDenied');
     await iam.account(account);
     await soon(ask, 'ok');
+  });
+
+  test.each(['SUSPENDED', 'TERMINATING', 'removed'])(
+    'of an account to %s closes its buckets',
+    async (status) => {
+      const [account, Bucket] = ['888888888888', `shared-${status.toLowerCase()}`];
+      await iam.account(account);
+      const [owner, other] = [await person(inline(EVERYTHING), account), await person(inline(EVERYTHING))];
+      await soon(() => outcomeOf(owner.s3.send(new CreateBucketCommand({ Bucket }))), 'ok');
+      const Statement = [
+        { Effect: 'Allow', Principal: '*', Action: 's3:*', Resource: `arn:aws:s3:::${Bucket}/*` },
+      ];
+      await owner.s3.send(new PutBucketPolicyCommand({ Bucket, Policy: JSON.stringify({ Statement }) }));
+      const commands = [
+        () => new PutObjectCommand({ Bucket, Key: 'a', Body: 'a' }),
+        () => new GetObjectCommand({ Bucket, Key: 'a' }),
+        () => new DeleteObjectsCommand({ Bucket, Delete: { Objects: [{ Key: 'b' }] } }),
+      ];
+      const outcomes = async () => {
+        const seen = [];
+        for (const s3 of [owner.s3, bench.anonymous()]) seen.push(await outcomeOf(s3.send(commands[0]())));
+        for (const command of commands) seen.push(await outcomeOf(other.s3.send(command())));
+        return [...new Set(seen)].join();
+      };
+      expect(await outcomes()).toBe('ok');
+      await (status === 'removed' ? iam.remove('spinifex-accounts', account) : iam.account(account, status));
+      await soon(outcomes, DENIED);
+    },
+  );
+
+  test("of an account also reaches the store's own keys in it", async () => {
+    const s3 = bench.s3({ accessKeyId: 'AKIACONFIGURED00', secretAccessKey: 'c' });
+    await iam.account(ACCOUNT, 'SUSPENDED');
+    await soon(() => read(s3), DENIED);
+    await iam.account(ACCOUNT);
+    await soon(() => read(s3), 'ok');
   });
 });
 
@@ -324,7 +392,7 @@ describe('sessions', () => {
     expect(await read(older)).toBe('ok');
   });
 
-  test('of a user, which name its ID after Spinifex 1.17, have the current permissions of that user', async () => {
+  test('of a user have the current permissions of that user', async () => {
     const { name } = await person({ ...inline(EVERYTHING), id: 'AIDAME' });
     const accessKeyId = 'ASIAWITHUSERID000001';
     const fields = { account_id: ACCOUNT, principal_type: 'user', session_name: name, user_id: 'AIDAME' };
