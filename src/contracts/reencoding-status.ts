@@ -33,5 +33,5 @@ export const reencodingStatus = object(
       'The storage classes that data has to move to; absent if no class was ever defined.',
     ).optional(),
   },
-  'Progress of re-encoding in the whole cluster, as this node sees it; absent before the first `rs set` or `class set`.',
+  'Progress of re-encoding in the whole cluster, as this node sees it; before the first `rs set` or `class set`, it is present only while narrowed blobs remain.',
 );

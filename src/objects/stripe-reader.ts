@@ -138,9 +138,9 @@ export async function readOnlyStripe(
   bytes: AsyncIterable<Uint8Array>,
   digests: Pick<DigestCheck, 'update'>,
 ): Promise<OnlyStripe> {
-  const { k, m, sizeBytes } = shape;
+  const { sizeBytes } = shape;
   const stripe = stripeAt(shape, 0);
-  const allBytes = sizeBytes + (k === 1 ? 0 : m * storedCellBytes(shape, stripe, 0));
+  const allBytes = bytesWithParity(shape, stripe);
   let filled = 0;
   let body: Buffer | undefined;
   for await (const chunk of bytes) {
@@ -157,6 +157,18 @@ export async function readOnlyStripe(
     stripe,
     body.length === allBytes ? body : movedInto(bodyBuffers.take(allBytes), body),
   );
+}
+
+/** The same body under another erasure code. It takes over the buffer of `run`. */
+export function restriped(shape: BlobShape, run: OnlyStripe): OnlyStripe {
+  const buffer = bodyBuffers.take(bytesWithParity(shape));
+  buffer.set(run.buffer.subarray(0, shape.sizeBytes));
+  bodyBuffers.give(run.buffer);
+  return laidOut(shape, stripeAt(shape, 0), buffer);
+}
+
+function bytesWithParity(shape: BlobShape, stripe = stripeAt(shape, 0)): number {
+  return shape.sizeBytes + (shape.k === 1 ? 0 : shape.m * storedCellBytes(shape, stripe, 0));
 }
 
 function laidOut(shape: BlobShape, stripe: Stripe, buffer: Buffer): OnlyStripe {

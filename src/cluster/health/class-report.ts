@@ -2,15 +2,15 @@
 // that stored and new objects tolerate.
 //
 // Protection is known by layout, not by class. A blob counts for the classes that have its kind of disk and
-// its code. One that fits no class, because it has yet to move, counts for every class. Every blob counts for
-// a pending class, whose objects may have any layout.
+// its code, also if that was narrowed. One that fits no class, because it has yet to move, counts for every
+// class. Every blob counts for a pending class, whose objects may have any layout.
 
 import type { ReplyOf } from '../../contracts/operations.ts';
 import type { RingRecord } from '../../contracts/records.ts';
 import type { ClassSettings } from '../../contracts/storage-classes.ts';
 import type { StoredProtection, Protection } from '../../objects/survey/census.ts';
 import type { KindSpace } from '../../storage/disks/disk-report.ts';
-import { isOnTarget } from '../../storage/placement/blob-layout.ts';
+import { isWrittenAs } from '../../storage/placement/blob-layout.ts';
 import { Pool } from '../../storage/placement/pool.ts';
 import { classLayoutsOf, type WantedLayout } from '../../storage/placement/wanted-layout.ts';
 
@@ -49,7 +49,9 @@ export function classStatusesOf(
     const pool = new Pool(ring).poolOf(layout);
     const groups = protection?.groups.filter(
       ({ layout: stored }) =>
-        pending === true || isOnTarget(stored, layout) || !layouts.some((other) => isOnTarget(stored, other)),
+        pending === true ||
+        isWrittenAs(stored, layout) ||
+        !layouts.some((other) => isWrittenAs(stored, other)),
     );
     return {
       ...{ name, data_shards: k, parity_shards: m, write_floor: floor },

@@ -5,7 +5,7 @@ import { DAY_MS } from '../../base/platform/clock.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { TASK_SWITCHES } from '../../contracts/operations/maintenance.ts';
 import { declareFindings, detected, general, type Detection } from './findings.ts';
-import { counted, nodeList } from './phrases.ts';
+import { counted, nodeList, WIDENING_WAITS } from './phrases.ts';
 import type { NodeObservation } from './shard-state.ts';
 import { isoTimeMs } from '../../base/core/time-text.ts';
 
@@ -170,7 +170,7 @@ export function reencodingFindingsOf(
   const waiting = nodes
     .flatMap(({ status }) => status?.reencoding ?? [])
     .flatMap((report) => [report, ...(report.classes ?? [])])
-    .find(({ state }) => state === 'waiting');
+    .find(({ state, problem }) => state === 'waiting' && problem?.endsWith(WIDENING_WAITS) !== true);
   if (waiting === undefined) return [];
   const text = `Re-encoding cannot continue. ${waiting.problem ?? ''}`;
   return [isCaughtUp ? finding('reencoding-stalled', [], text) : general('catching-up', [], text)];

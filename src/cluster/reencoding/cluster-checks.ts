@@ -4,10 +4,12 @@
 import { GIB } from '../../base/core/limits.ts';
 import type { Config } from '../../contracts/config/config.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { counted, nodeList } from '../health/phrases.ts';
+import { counted, nodeList, WIDENING_WAITS } from '../health/phrases.ts';
 import { isReady } from '../health/shard-state.ts';
 import { PoolSpace, reserveAt, type Reports, type Reserve } from '../../storage/placement/pool-space.ts';
 import { codeName, type BlobLayout } from '../../storage/placement/blob-layout.ts';
+import { isWeaker } from '../../storage/placement/blob-tolerance.ts';
+import { byDomainTurn, failuresTolerated, withRepeats } from '../../storage/placement/spread.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
 import { ProtectedSpace } from '../../storage/placement/protected-space.ts';
 import { narrowerCodeAdvice, type NamedLayout } from '../layout/narrower-code.ts';
@@ -85,6 +87,46 @@ export function obstacleOf(
   layout: BlobLayout,
   needsRoom = true,
 ): string | undefined {
+  const obstacle = missingNodes(observation, layout);
+  return (
+    obstacle ??
+    (needsRoom ? shortageOf(observation, layout, reserveOf(observation)) : undefined) ??
+    observation.missingSupport
+  );
+}
+
+/**
+ * The same if only narrowed blobs are left. They may be what has filled the disks, and widening frees space,
+ * so it leaves only the last room to clients.
+ */
+export function obstacleToWidening(observation: Observation, layout: BlobLayout): string | undefined {
+  const obstacle = missingNodes(observation, layout);
+  if (obstacle !== undefined)
+    return silentNodesOf(observation, layout).length > 0 ? WIDENING_WAITS : obstacle;
+  return (
+    shortageOf(observation, layout, reserveAt('full', observation.watermark)) ?? observation.missingSupport
+  );
+}
+
+/** Why blobs must not get the wider code unless an operator has asked for it. */
+export function riskOfWidening({ ring }: Observation, from: BlobLayout, to: BlobLayout): string | undefined {
+  const pool = ring.poolOf(to);
+  const toleranceOf = (layout: BlobLayout): readonly number[] => {
+    const width = layout.k + layout.m;
+    const nodes = withRepeats(byDomainTurn(pool.active), width, pool.members).slice(0, width);
+    return [
+      pool.nodeFailures(layout),
+      failuresTolerated(
+        nodes.map((node) => pool.domainOf(node)),
+        layout.m,
+      ),
+    ];
+  };
+  if (!isWeaker(toleranceOf(to), toleranceOf(from))) return undefined;
+  return `Objects with RS ${codeName(from)} would survive fewer failures of machines or failure domains with RS ${codeName(to)}. Add machines, or accept that with "predastore rs set ${codeName(to)}".`;
+}
+
+function missingNodes(observation: Observation, layout: BlobLayout): string | undefined {
   const space = spaceFor(observation, layout);
   const up = space.nodes.filter((node) => isUp(observation.reports, node));
   const down = space.nodes.filter((node) => !up.includes(node));
@@ -95,11 +137,15 @@ export function obstacleOf(
   // Further disks of a machine cannot stand in for a node, nor can any node if failure domains are shared.
   if (down.length > 0 && (up.length < width || space.pool.hasSharedDomain))
     return `The new shards cannot be spread safely without ${nodeList(down)}. ${START_OR_REMOVE}`;
-  if (!needsRoom) return observation.missingSupport;
-  const reserve = reserveOf(observation);
+  return undefined;
+}
+
+function shortageOf(observation: Observation, layout: BlobLayout, reserve: Reserve): string | undefined {
+  const space = spaceFor(observation, layout);
+  const up = space.nodes.filter((node) => isUp(observation.reports, node));
   const full = up.filter((node) => space.isBelowReserve(node, reserve));
   // A node can have room, and yet too few disks with room for its shards of a blob.
-  if (full.length === 0 && space.takesBlob(layout, reserve)) return observation.missingSupport;
+  if (full.length === 0 && space.takesBlob(layout, reserve)) return undefined;
   const place = full.length === 0 ? `too many ${placesOf(space)}` : `${disksOf(space)}${nodeList(full)}`;
   const fraction = Math.max(...(full.length === 0 ? up : full).map((node) => space.reserveOn(node, reserve)));
   return `Less than ${percent(fraction)} is free on ${place}. Re-encoding continues when the old shards have been reclaimed, or when space is added.`;

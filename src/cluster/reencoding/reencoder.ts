@@ -2,7 +2,7 @@
 // reports the progress of the whole cluster, which every node sees in its own view.
 //
 // Invariants:
-//   1. Nothing is re-encoded without a job, which only `rs set` and the definition of a storage class create.
+//   1. Until `rs set` or the definition of a storage class, only narrowed blobs are re-encoded.
 //   2. The state is `done` only while the backlog is complete and empty. A write that began under the old
 //      code and commits late therefore starts the work again.
 //   3. A whole pass starts only when the job or the set of workers changed, or after a delay that grows with
@@ -23,8 +23,21 @@ import type { Backlog, Moves } from '../../objects/survey/backlog.ts';
 import { totalOf, type Amount } from '../../objects/survey/census.ts';
 import { COUNT_WAIT_MS } from '../../objects/survey/slow-count.ts';
 import type { Survey } from '../../objects/survey/survey.ts';
-import { isShortOfSsd, obstacleOf, workersOf, type Observation } from './cluster-checks.ts';
-import { codeName, layoutKey, usesAllDisks, usesSameDisks } from '../../storage/placement/blob-layout.ts';
+import {
+  isShortOfSsd,
+  obstacleOf,
+  obstacleToWidening,
+  riskOfWidening,
+  workersOf,
+  type Observation,
+} from './cluster-checks.ts';
+import {
+  codeName,
+  isNarrowed,
+  layoutKey,
+  usesAllDisks,
+  usesSameDisks,
+} from '../../storage/placement/blob-layout.ts';
 import { classLayoutsOf, knowsClasses, moveOf, wantedLayout } from '../../storage/placement/wanted-layout.ts';
 import type { PlacementRules, WantedLayout } from '../../storage/placement/wanted-layout.ts';
 import { ProgressEstimate } from './progress-estimate.ts';
@@ -35,7 +48,7 @@ import type { DeletionGate } from '../../objects/deletion-gate.ts';
 const TICK_MS = 250;
 /** Without work. A client's request can create some at any time. */
 const IDLE_TICK_MS = 1_000;
-/** A new job ends this wait. */
+/** While no operator has asked for work. A new job ends this wait. */
 const NO_JOB_TICK_MS = 5_000;
 const OBSERVE_INTERVAL_MS = 2_000;
 const RETRY_MIN_MS = 1_000;
@@ -52,6 +65,12 @@ export interface Job {
   readonly bytesPerSecond: number;
 }
 
+/** Without a limit of its own, it has that of all background work. */
+interface AnyJob extends Omit<Job, 'bytesPerSecond'>, Partial<Pick<Job, 'bytesPerSecond'>> {
+  /** No operator has asked for the job, so it is reported only while it has work. */
+  readonly onlyWidens?: true;
+}
+
 type Progress = NonNullable<ReplyOf<'AdminStatus'>['reencoding']>;
 
 export interface ReencoderParts extends PassParts, Pick<Runtime, 'clock' | 'metrics'> {
@@ -63,7 +82,7 @@ export interface ReencoderParts extends PassParts, Pick<Runtime, 'clock' | 'metr
 }
 
 interface Plan {
-  readonly job: Job;
+  readonly job: AnyJob;
   readonly workers: readonly NodeId[];
   /** The destinations that wait, and those whose blobs only a walk of the view can find. */
   readonly waiting: readonly WantedLayout[];
@@ -85,7 +104,8 @@ export class Reencoder {
   readonly #ticks: Task;
   #observed: Observed | undefined;
   #isUpdating = false;
-  #running: { readonly ended: Promise<void>; readonly abort: AbortController; readonly job: Job } | undefined;
+  #running:
+    { readonly ended: Promise<void>; readonly abort: AbortController; readonly job: AnyJob } | undefined;
   #lastPass: { readonly plan: Plan; readonly endedMs: number } | undefined;
   #lastProgress = { bytes: 0, atMs: -Infinity };
   /** As of the last tick. */
@@ -115,10 +135,16 @@ export class Reencoder {
     });
   }
 
-  /** Undefined without a job. */
+  /** Undefined if no operator has asked for work, and there is none. */
   get progress(): Progress | undefined {
-    const job = this.#parts.job();
+    const job = this.#job();
     if (job === undefined) return undefined;
+    return job.onlyWidens === true && this.#backlogOf(job).work.length === 0
+      ? undefined
+      : this.#progressOf(job);
+  }
+
+  #progressOf(job: AnyJob): Progress {
     const { work, remaining, isComplete } = this.#backlogOf(job);
     const state = this.#stateOf(job);
     const classes = knowsClasses(job.rules) ? this.#classProgress(job, work) : undefined;
@@ -144,7 +170,7 @@ export class Reencoder {
   /** Waits at most `waitMs` until the progress reflects the view as it is now. */
   async refresh(waitMs = COUNT_WAIT_MS): Promise<void> {
     const { survey, clock } = this.#parts;
-    const job = this.#parts.job();
+    const job = this.#job();
     if (job === undefined) return;
     const backlog = this.#backlogOf(job);
     // The first call may join a scan that began before the last change. The ticks report a failure.
@@ -160,7 +186,7 @@ export class Reencoder {
 
   /** Whether a blob may still have this kind of disk, although no definition names it. */
   mayHaveBlobsOn(disks: DiskChoice): boolean {
-    const job = this.#parts.job();
+    const job = this.#job();
     const { census } = this.#parts.survey;
     if (job === undefined || census?.isComplete !== true) return true;
     const isPending = classLayoutsOf(job.rules).some(({ pending }) => pending);
@@ -180,11 +206,19 @@ export class Reencoder {
     await this.#running?.ended;
   }
 
-  #backlogOf({ rules }: Job): Backlog {
+  /** Without a job of the operator, narrowed blobs are still widened, if the code can be narrowed at all. */
+  #job(): AnyJob | undefined {
+    const job = this.#parts.job();
+    const { erasure } = this.#parts.objects.rules;
+    if (job !== undefined || erasure.dataShards === 1) return job;
+    return { rules: { erasure, storageClasses: undefined }, isPaused: false, onlyWidens: true };
+  }
+
+  #backlogOf({ rules }: AnyJob): Backlog {
     return this.#parts.survey.backlogFor(rules);
   }
 
-  #classProgress({ isPaused }: Job, work: readonly Moves[]): NonNullable<Progress['classes']> {
+  #classProgress({ isPaused }: AnyJob, work: readonly Moves[]): NonNullable<Progress['classes']> {
     return [...new Set(work.map(({ destination }) => destination.name))].map((storageClass) => {
       const own = work.filter(({ destination }) => destination.name === storageClass);
       const obstacles = this.#obstaclesTo(own);
@@ -203,7 +237,7 @@ export class Reencoder {
     });
   }
 
-  #stateOf(job: Job): Progress['state'] {
+  #stateOf(job: AnyJob): Progress['state'] {
     const { isComplete, work } = this.#backlogOf(job);
     if (isComplete && work.length === 0 && this.#isViewComplete()) return 'done';
     if (job.isPaused) return 'paused';
@@ -218,7 +252,7 @@ export class Reencoder {
       return 'The metadata is fenced or has a record that cannot be read. See the log of this node.';
     if (this.#parts.metadata.room.isFull)
       return 'The metadata storage is full. Re-encoding continues when new objects are accepted again.';
-    const [refusal, job] = [this.#parts.gate.refusalOf('protection'), this.#parts.job()];
+    const [refusal, job] = [this.#parts.gate.refusalOf('protection'), this.#job()];
     if (refusal === undefined || job === undefined) return undefined;
     // With classes, outdated metadata may also move data back to disks that have no room for it.
     const mayRun =
@@ -234,15 +268,29 @@ export class Reencoder {
     if (this.#observed === undefined) return undefined;
     const { observation, obstacles } = this.#observed;
     const key = `${destination.name} ${layoutKey(destination)}`;
-    if (!obstacles.has(key))
-      obstacles.set(key, obstacleOf(observation, destination, this.#copiesTo(destination.name)));
+    if (!obstacles.has(key)) obstacles.set(key, this.#findObstacle(observation, destination));
     return obstacles.get(key);
+  }
+
+  #findObstacle(observation: Observation, destination: WantedLayout): string | undefined {
+    const { name } = destination;
+    const rules = this.#job()?.rules;
+    const misplaced = (rules && this.#parts.survey.census?.misplaced(rules)) ?? [];
+    const sources = misplaced.flatMap(({ from, to }) => (to.name === name ? from : []));
+    const narrowed = sources.filter((from) => isNarrowed(from, destination));
+    const obstacle =
+      narrowed.length > 0 && narrowed.length === sources.length
+        ? obstacleToWidening(observation, destination)
+        : obstacleOf(observation, destination, this.#copiesTo(name));
+    if (obstacle !== undefined || rules?.isCodeSet === true || !usesAllDisks(destination)) return obstacle;
+    // Such a blob may also have an earlier code of the configuration file.
+    return narrowed.map((from) => riskOfWidening(observation, from, destination)).find(Boolean);
   }
 
   /** False if every shard of the class is known to be in place, so that only records change. */
   #copiesTo(name: WantedLayout['name']): boolean {
     const { census } = this.#parts.survey;
-    const job = this.#parts.job();
+    const job = this.#job();
     if (census?.isComplete !== true || job === undefined || this.#observed === undefined) return true;
     const { rules } = job;
     const inPlace = census.inPlaceOn(wantedLayout(rules, name), this.#observed.observation);
@@ -262,10 +310,11 @@ export class Reencoder {
   async #step(): Promise<number> {
     try {
       await this.#parts.survey.checkBacklog();
-      const job = this.#parts.job();
+      const job = this.#job();
       if (job === undefined) return NO_JOB_TICK_MS;
       await this.#tick(job);
-      return this.#state === 'done' ? IDLE_TICK_MS : TICK_MS;
+      if (this.#state !== 'done') return TICK_MS;
+      return job.onlyWidens === true ? NO_JOB_TICK_MS : IDLE_TICK_MS;
     } catch (error) {
       await this.#pauseAfter(error);
       return TICK_MS;
@@ -285,11 +334,11 @@ export class Reencoder {
     await clock.sleep(OBSERVE_INTERVAL_MS, this.#stopping.signal);
   }
 
-  async #tick(job: Job): Promise<void> {
+  async #tick(job: AnyJob): Promise<void> {
     const backlog = this.#backlogOf(job);
     if (!this.#isUpdating) void this.#updateBacklog();
     await this.#follow(job);
-    if (!isDeepStrictEqual(job, this.#parts.job()) || backlog !== this.#backlogOf(job)) return;
+    if (!isDeepStrictEqual(job, this.#job()) || backlog !== this.#backlogOf(job)) return;
     this.#trackProgress(job, backlog);
     if (this.#state !== 'running') this.#lastPass = undefined;
     else if (this.#running === undefined) this.#beginPassIfDue(job, backlog);
@@ -303,7 +352,7 @@ export class Reencoder {
   }
 
   /** Ends a pass that the job no longer asks for, and observes the nodes while there is work. */
-  async #follow(job: Job): Promise<void> {
+  async #follow(job: AnyJob): Promise<void> {
     const state = this.#stateOf(job);
     const isIdle = state === 'done' || job.isPaused;
     // A pass keeps the workers that it began with. The next pass takes over what an absent node has left.
@@ -314,7 +363,7 @@ export class Reencoder {
     else await this.#observe();
   }
 
-  #beginPassIfDue(job: Job, backlog: Backlog): void {
+  #beginPassIfDue(job: AnyJob, backlog: Backlog): void {
     const workers = this.#observed === undefined ? [] : workersOf(this.#observed.observation);
     if (!workers.includes(this.#parts.objects.self)) return;
     const { work } = backlog;
@@ -338,7 +387,7 @@ export class Reencoder {
     this.#observed = { observation: await observe(), atMs: clock.monotonicMs(), obstacles: new Map() };
   }
 
-  #trackProgress(job: Job, backlog: Backlog): void {
+  #trackProgress(job: AnyJob, backlog: Backlog): void {
     const nowMs = this.#parts.clock.monotonicMs();
     const state = (this.#state = this.#stateOf(job));
     const remaining = backlog.isComplete ? backlog.remaining : undefined;
@@ -380,7 +429,7 @@ export class Reencoder {
     const { metadata, survey } = this.#parts;
     await metadata.blobs.catchUp();
     // The pass is aborted only at the next tick after the rules have changed.
-    const rulesNow = (): PlacementRules => (this.#parts.job() ?? job).rules;
+    const rulesNow = (): PlacementRules => (this.#job() ?? job).rules;
     const isOpen = (destination: WantedLayout): boolean => this.#isOpen(destination);
     // While nothing can move, the pass keeps its place. Otherwise it leaves out the destinations that wait.
     const isChosen = (blob: BlobRecord, { storageClass }: ScannedRecord): boolean => {
@@ -391,7 +440,7 @@ export class Reencoder {
       workers,
       work: () => ({
         kind: 're-encoding',
-        bytesPerSecond: job.bytesPerSecond,
+        ...(job.bytesPerSecond !== undefined && { bytesPerSecond: job.bytesPerSecond }),
         isUrgent: this.#isUrgent(backlog),
       }),
       layoutOf: (storageClass, stored) => wantedLayout(rulesNow(), storageClass, { stored }),

@@ -9,7 +9,7 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { BlobContext } from '../object-context.ts';
 import { hasBytes } from '../../storage/placement/stripes.ts';
-import { isOnTarget } from '../../storage/placement/blob-layout.ts';
+import { isWrittenAs } from '../../storage/placement/blob-layout.ts';
 import { classLayoutsOf, wantedLayout } from '../../storage/placement/wanted-layout.ts';
 
 type Context = Pick<BlobContext, 'rules' | 'ring'>;
@@ -73,7 +73,7 @@ function recounted(context: Context, blob: BlobRecord, needed: ShardsNeeded): Bl
  */
 function spareShardsOf({ rules }: Context, blob: BlobRecord): number {
   const { k, floor } =
-    classLayoutsOf(rules).find((layout) => isOnTarget(blob, layout)) ?? wantedLayout(rules);
+    classLayoutsOf(rules).find((layout) => isWrittenAs(blob, layout)) ?? wantedLayout(rules);
   return Math.min(blob.m, floor - k);
 }
 

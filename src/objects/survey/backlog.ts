@@ -17,7 +17,7 @@ import type { BlobChange } from '../../metadata/blobs/record-changes.ts';
 import type { ScannedRecord } from '../../metadata/blobs/record-scan.ts';
 import { Barrier } from '../../metadata/log/barrier.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import { isOnTarget, isSameLayout, layoutKey, type BlobLayout } from '../../storage/placement/blob-layout.ts';
+import { isSameLayout, layoutKey, type BlobLayout } from '../../storage/placement/blob-layout.ts';
 import { toleranceOf } from '../../storage/placement/blob-tolerance.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
 import {
@@ -82,10 +82,10 @@ export class Backlog {
 
   /** All of `work`. Until a class is defined, every copy counts, as in the codes of the census. */
   get remaining(): Amount {
-    const { work } = this;
-    const [first] = work;
-    if (first === undefined || knowsClasses(this.rules)) return totalOf(work.map((one) => one.remaining));
-    const others = this.#parts.census()?.codes.filter((code) => !isOnTarget(code, first.destination)) ?? [];
+    const { work, rules } = this;
+    if (work.length === 0 || knowsClasses(rules)) return totalOf(work.map((one) => one.remaining));
+    const others =
+      this.#parts.census()?.codes.filter((code) => moveOf(rules, undefined, code) !== undefined) ?? [];
     return totalOf([totalOf(others)]);
   }
 

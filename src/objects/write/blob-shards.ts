@@ -8,6 +8,7 @@
 //      includes a shard whose node is away and was full shortly before.
 //   3. Load costs no shard. A write waits until the shard client leaves a node out, and fails with
 //      `overloaded` if a node stays too busy and has no spare.
+//   4. A narrowed write never fails with `store-full`, because the smaller shards of the whole code may fit.
 
 import { hash } from 'node:crypto';
 import { assert } from '../../base/core/assert.ts';
@@ -21,6 +22,7 @@ import type { AppendRequest, CommitReceipt } from '../../base/core/shard-request
 import { shardBytes, type BlobShape } from '../../storage/placement/stripes.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { NewBlob, NodeChoice, Pool } from '../../storage/placement/pool.ts';
+import { narrowingOf, type Narrowing } from '../../storage/placement/narrowed-layout.ts';
 import { ShardTargets } from '../../storage/placement/shard-targets.ts';
 import type { ShardOnNode } from '../../storage/placement/write-room.ts';
 
@@ -59,6 +61,7 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
   readonly #context: BlobContext;
   /** That of the start of the write. The rules may change during the write. */
   readonly #layout: NewBlob['layout'];
+  readonly #isNarrowed: boolean;
   /** The pool that chose the nodes. The epoch of a later one would hide the blob from rebalancing. */
   readonly #pool: Pool;
   /** SHA-256 of `bucket/key`: binds fragments to their object and places it on the ring. */
@@ -75,8 +78,8 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
   #overload: Error | undefined;
   readonly #startedMs: number;
 
-  constructor(context: BlobContext, blob: BlobName & NewBlob, shape: BlobShape) {
-    const { layout, isStrict = false, home = context.self } = blob;
+  constructor(context: BlobContext, blob: BlobName & NewBlob & Partial<Narrowing>, shape: BlobShape) {
+    const { layout, isStrict = false, home = context.self, takers } = blob;
     const pool = context.ring.poolOf(layout);
     this.shape = shape;
     this.writeId =
@@ -84,6 +87,7 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
     this.#context = context;
     this.#startedMs = context.clock.monotonicMs();
     this.#layout = layout;
+    this.#isNarrowed = takers !== undefined;
     this.#pool = pool;
     this.#objectHash = Buffer.from(hash('sha256', `${blob.bucket}/${blob.key}`), 'hex');
     this.indices = Array.from({ length: shape.k + shape.m }, (_, index) => index).filter(
@@ -91,7 +95,9 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
     );
     const takesCopy = layout.fullCopy === true && context.room?.hasRoom(home, pool) !== false;
     const steer = context.room?.steering(pool, shape.k + shape.m, shardBytes(shape, 0));
-    const wish = { layout, isStrict, steer, home: takesCopy ? home : undefined };
+    const steerToTakers: NewBlob['steer'] =
+      takers && ((order) => (steer?.(order) ?? order).filter((node) => takers.includes(node)));
+    const wish = { layout, isStrict, steer: steerToTakers ?? steer, home: takesCopy ? home : undefined };
     const choice = pool.choose(wish, this.#objectHash, this.indices, context.shards);
     if (choice === undefined)
       throw new PredastoreError('store-failed', 'no active node has a working disk of that kind');
@@ -120,6 +126,22 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
     if (!this.indices.some(isRefused)) return false;
     const lost = this.indices.filter((index) => isRefused(index) || this.#choice.surplus.includes(index));
     return this.#nodes.length - lost.length < this.#layout.floor;
+  }
+
+  /** The layout with which the blob keeps its parity, if nodes that are away would cost it shards. */
+  get narrowing(): Narrowing | undefined {
+    const { shards } = this.#context;
+    const [layout, choice] = [this.#layout, this.#choice];
+    return narrowingOf(
+      { layout, pool: this.#pool, choice, storedShards: this.indices.length },
+      (node) => !choice.isUp(node) || shards.isRefused(node) || shards.hasHungDisk(node, layout),
+    );
+  }
+
+  /** Whether the shards leave every node far from full. */
+  async hasPlentyOfRoom(): Promise<boolean> {
+    const places = this.indices.map((index) => this.#placeOf(index));
+    return (await this.#context.room?.hasPlenty(this.#pool, places)) ?? true;
   }
 
   /** The first node to try for a shard. Undefined if the write skips that node. */
@@ -216,12 +238,13 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
       if (failure === undefined || errorCodeOf(failure) !== 'store-full') continue;
       if (this.#nodes[index] === node && this.#leaveFullNode(index, failure) === 'up') late = failure;
     }
-    if (this.#refusal !== undefined) throw this.#refusal;
-    if (late === undefined) return;
-    if (this.#context.room?.fits(this.#pool, this.#nodes.length, shardBytes(this.shape, 0)) !== true)
-      throw late;
-    this.hasRoomElsewhere = true;
-    throw new PredastoreError('shards-unavailable', 'a node has just run out of room; write again', late);
+    const refusal = this.#refusal ?? late;
+    if (refusal === undefined) return;
+    this.hasRoomElsewhere =
+      this.#refusal === undefined &&
+      this.#context.room?.fits(this.#pool, this.#nodes.length, shardBytes(this.shape, 0)) === true;
+    if (!this.hasRoomElsewhere && !this.#isNarrowed) throw refusal;
+    throw new PredastoreError('shards-unavailable', 'a node has just run out of room; write again', refusal);
   }
 
   /**

@@ -5,6 +5,9 @@
 // A body of up to SHARD_COALESCE_BYTES is read first, and each shard is then stored with one call. A longer
 // body is streamed.
 //
+// While nodes are away, the blob gets a narrower code (narrowed-layout.ts), unless its larger shards would
+// leave a node nearly full. A node that fails after that choice costs its shard.
+//
 // Invariants:
 //   W1. The upload queues of the shards bound the memory, whatever the size of the body.
 //   W2. When a write throws, deletion has been requested for every shard that might be durable.
@@ -21,7 +24,7 @@ import { MeteredUpload } from './metered-upload.ts';
 import { ShardUploadQueue } from './shard-upload-queue.ts';
 import { SmallShardWrite } from './small-shard-write.ts';
 import { encodeRun, type EncodedRun } from '../run-encoder.ts';
-import { readOnlyStripe, readStripes } from '../stripe-reader.ts';
+import { readOnlyStripe, readStripes, restriped } from '../stripe-reader.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { DigestAlgorithm, IncomingBody } from '../../base/core/body.ts';
 import type { BlobContext } from '../object-context.ts';
@@ -83,11 +86,19 @@ async function placeShards<Write extends ShardWrite>(
   write: BlobWrite,
   shape: BlobShape,
 ): Promise<BlobShards<Write>> {
-  const shards = new BlobShards<Write>(context, write, shape);
-  if (write.rechecksNodes !== true || !shards.lacksNodes) return shards;
-  await context.shards.recheck(shards.candidates);
+  let shards = new BlobShards<Write>(context, write, shape);
+  if (write.rechecksNodes === true && shards.lacksNodes) {
+    await context.shards.recheck(shards.candidates);
+    write.signal.throwIfAborted();
+    shards = new BlobShards(context, write, shape);
+  }
+  const { narrowing } = shards;
+  if (narrowing === undefined) return shards;
+  const narrower = { ...write, ...narrowing };
+  const narrowed = new BlobShards<Write>(context, narrower, shapeOf(narrower));
+  const fits = await narrowed.hasPlentyOfRoom();
   write.signal.throwIfAborted();
-  return new BlobShards(context, write, shape);
+  return fits ? narrowed : shards;
 }
 
 /** Chooses the nodes only when the body has arrived, so a slow client holds nothing on them. */
@@ -97,14 +108,16 @@ async function writeSmall(
   makeRecord: RecordMaker,
   sender: MeteredUpload | undefined,
 ): Promise<WrittenBlob> {
-  const shape = shapeOf(write);
+  const wanted = shapeOf(write);
   // This body never waits for a turn, but other work must learn of it in order to yield.
-  context.bodyTurns.begin(shape.sizeBytes);
+  context.bodyTurns.begin(wanted.sizeBytes);
   const check = await DigestCheck.start(write.body, write.checksum);
-  const run = await readOnlyStripe(shape, sender ?? write.body.bytes, check);
+  const read = await readOnlyStripe(wanted, sender ?? write.body.bytes, check);
   const digests = await check.finish(write.body.claims());
   write.signal.throwIfAborted();
-  const shards = await placeShards(context, write, shape);
+  const shards = await placeShards(context, write, wanted);
+  const { shape } = shards;
+  const run = shape === wanted ? read : restriped(shape, read);
   const encipher = write.cipher?.stream(shards.writeId, 0);
   if (encipher !== undefined) for (const cell of run.data) cell.set(encipher.update(cell));
   context.erasureCode(shape.k, shape.m).encode(run.data, run.columns, run.parity);

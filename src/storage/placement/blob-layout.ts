@@ -28,6 +28,18 @@ export function isOnTarget(stored: BlobLayout, wanted: BlobLayout): boolean {
   return stored.k === k && stored.m === wanted.m && usesSameDisks(stored, wanted);
 }
 
+/** Whether a stored blob lacks only data shards, as after a write while nodes were away. */
+export function isNarrowed(stored: BlobLayout, wanted: BlobLayout): boolean {
+  return (
+    stored.fullCopy !== true && stored.k < wanted.k && stored.m === wanted.m && usesSameDisks(stored, wanted)
+  );
+}
+
+/** Whether a write that asks for `wanted` may result in this blob. */
+export function isWrittenAs(stored: BlobLayout, wanted: BlobLayout): boolean {
+  return isOnTarget(stored, wanted) || isNarrowed(stored, wanted);
+}
+
 /** Whether shards may stay where they are. Between two kinds of disk, all of them have to move. */
 export function differsOnlyInKind(stored: BlobLayout, wanted: BlobLayout): boolean {
   const isSameForm = isSameCode(stored, wanted) && stored.fullCopy === wanted.fullCopy;

@@ -162,6 +162,14 @@ export class PoolSpace {
     return (this.#spaceOf(node)?.free_fraction ?? 1) < this.reserveOn(node, reserve);
   }
 
+  /** Whether `count` disks of a node keep the reserve with one more shard. True without a report. */
+  keepsReserve(node: NodeId, count: number, shardBytes: number, reserve: Reserve): boolean {
+    const disks = this.#activeDisksOf(node);
+    const takesShard = (disk: ReportedDisk): boolean =>
+      roomAbove(reserve(disk.capacity_bytes), disk) >= shardBytes;
+    return disks === undefined || disks.filter(takesShard).length >= count;
+  }
+
   /** Whether an SSD that takes new shards has less than the reserve free. */
   isShortOfSsd(reserve: Reserve): boolean {
     return this.nodes

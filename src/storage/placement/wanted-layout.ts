@@ -5,7 +5,7 @@
 //   1. A class without a definition is stored like STANDARD.
 //   2. STANDARD has the erasure code of the cluster. Without a definition it uses disks of every kind.
 //   3. Nothing moves into a pending definition, or out of one while it applies to the blob.
-//   4. A stored blob that no definition concerns moves only after `rs set`.
+//   4. A stored blob that no definition concerns moves only after `rs set`, unless it is narrowed.
 //   5. A blob that has its wanted layout has no further one, so nothing moves back and forth.
 
 import { defaultWriteFloor } from '../../contracts/config/settings/topology.ts';
@@ -15,7 +15,7 @@ import {
   type ClassSettings,
   type StorageClassName,
 } from '../../contracts/storage-classes.ts';
-import { isOnTarget, usesAllDisks, type BlobLayout } from './blob-layout.ts';
+import { isNarrowed, isOnTarget, usesAllDisks, type BlobLayout } from './blob-layout.ts';
 
 /** The configuration in force is such a value. */
 export interface PlacementRules extends ClassSettings {
@@ -102,11 +102,13 @@ function definedLayout({ erasure, storageClasses }: PlacementRules, storageClass
 function forStoredBlob(
   { erasure, isCodeSet }: PlacementRules,
   defined: WantedLayout,
-  { diskKind }: BlobLayout,
+  stored: BlobLayout,
 ): WantedLayout | undefined {
+  const { diskKind } = stored;
   // Only a class gives a blob a kind of disk, so such a blob returns to STANDARD without `rs set`.
   if (defined.pending !== true && (diskKind !== undefined || !usesAllDisks(defined))) return defined;
-  if (isCodeSet !== true) return undefined;
+  if (isCodeSet !== true)
+    return defined.pending !== true && isNarrowed(stored, defined) ? defined : undefined;
   if (diskKind === undefined) return plainStandard(erasure);
   // `rs set` goes on while a definition is pending, but it changes no kind of disk.
   return defined.name === STORAGE_CLASS_DEFAULT ? { diskKind, ...plainStandard(erasure) } : undefined;

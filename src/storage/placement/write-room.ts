@@ -4,7 +4,7 @@
 // The first copy of a full-copy blob ignores the weights of the ring, so a node with busy clients would fill
 // up before the others. A storage class that overflows must know that it is full before it reads a body. The
 // nodes are asked in the background, and only while blobs are written for which there is a choice, or
-// after a node has been full.
+// after a node has been full. Only a narrowed write waits for them.
 
 import { sumOf } from '../../base/core/amounts.ts';
 import type { NodeId } from '../../base/core/ids.ts';
@@ -32,6 +32,8 @@ const FILLING_INTERVAL_MS = 200;
 const FILLING_FRACTION = 1 / 16;
 /** Every node may be asking, so intervals grow with the cluster. Each answers at most 20 times a second. */
 const INTERVAL_MS_PER_NODE = 50;
+/** The age of the reports that permit a narrowed write. The near-full watermark leaves room for that time. */
+const NARROWING_AGE_MS_MAX = 1_000;
 /** A disk with room for fewer shards than this may have filled since its last report. */
 const FEW_SHARDS = 32;
 /** A refusal overrides the reports of its node for at least this long. */
@@ -63,6 +65,8 @@ interface WriteRoomParts {
 export class WriteRoom {
   readonly #parts: WriteRoomParts;
   #reports: Reports = new Map();
+  /** The last answers to `hasPlenty`. Unlike `#reports`, they do not wait for the nodes that are away. */
+  readonly #reportsOfTakers = new Map<NodeId, ReturnType<Reports['get']>>();
   #roomsOfDisks: readonly number[] = [];
   readonly #reportedMs = new Map<NodeId, number>();
   /** When a node last stored a shard for which it had seemed too full, by node and kind of disk. */
@@ -127,6 +131,24 @@ export class WriteRoom {
   /** Whether a blob fits with all its shards, as far as the reports and the recent refusals show. */
   fits(pool: Pool, width: number, shardBytes: number): boolean {
     return takesBlob(this.#roomsOf(pool, width), width, shardBytes);
+  }
+
+  /** Whether no node would be nearly full with these shards. It waits briefly for their reports. */
+  async hasPlenty(pool: Pool, shards: readonly ShardOnNode[]): Promise<boolean> {
+    const { statuses, config, clock, logger } = this.#parts;
+    const nodes = [...new Set(shards.map(({ node }) => node))];
+    const asking = statuses.ofAll(nodes, NARROWING_AGE_MS_MAX).then((answers) => {
+      for (const [node, status] of answers) if (status !== undefined) this.#reportsOfTakers.set(node, status);
+    });
+    supervise(asking, logger, 'asking the nodes for their free space');
+    await settledWithin(clock, FILLING_INTERVAL_MS, asking);
+    const space = new PoolSpace(pool, this.#reportsOfTakers);
+    const reserve = reserveAt('nearFull', config.watermark);
+    return shards.every(
+      (shard) =>
+        !this.wasFull(pool, shard) &&
+        space.keepsReserve(shard.node, shard.otherShards + 1, shard.shardBytes, reserve),
+    );
   }
 
   /** A node had no room for this shard. */

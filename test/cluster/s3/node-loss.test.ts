@@ -66,7 +66,7 @@ test('kill -9 of a machine during PUTs and GETs: the others go on, every acknowl
   await expectAll(patient);
 }, 180_000);
 
-test('writes while a node is down are degraded, reported as such, and journalled', async () => {
+test('writes while a node is down keep their parity', async () => {
   const client = cluster.s3(2, 6);
   let degraded: string | undefined;
   client.middlewareStack.add(
@@ -83,7 +83,7 @@ test('writes while a node is down are degraded, reported as such, and journalled
     await client.send(new PutObjectCommand({ Bucket, Key: `away/${n}`, Body }));
     acknowledged.set(`away/${n}`, Body);
   }
-  expect(degraded).toBe('1');
+  expect(degraded).toBeUndefined();
 }, 120_000);
 
 test('the node comes back without help: it serves, and the others use it again', async () => {

@@ -79,11 +79,22 @@ function maintenance(node: number, request: object = {}): Promise<ReplyOf<'Admin
   return cluster.ask<ReplyOf<'AdminMaintenance'>>(node, 'AdminMaintenance', request);
 }
 
-test('what was written while a node was away is rebuilt when it comes back: plain, in parts and copied', async () => {
-  await cluster.powerOff(3);
+/** Those of each code that stored objects have. */
+async function dataShards(): Promise<number[] | undefined> {
+  const { codes } = await cluster.ask<ReplyOf<'AdminErasure'>>(1, 'AdminErasure', {});
+  return codes?.map(({ data_shards: k }) => k);
+}
+
+test('what was written while a node was away gets the whole code without rs set: plain, in parts and copied', async () => {
   const { client, seen } = withHeaders(cluster.s3(1, 8));
-  await put(client, 'plain', 10 * MIB + 12_345);
+  await put(client, 'before', 300_000);
+  // The next write begins before any node has noticed the outage.
+  await cluster.pause(3);
+  await put(client, 'interrupted', 300_000);
   expect(seen.last['x-spx-degraded-write']).toBe('1');
+  await cluster.powerOff(3);
+  await put(client, 'plain', 10 * MIB + 12_345);
+  expect(seen.last['x-spx-degraded-write']).toBeUndefined();
   await put(client, 'small', 5_000);
   const { UploadId } = await client.send(new CreateMultipartUploadCommand({ Bucket, Key: 'parts' }));
   const bodies = [verifiableBytes(5 * MIB), verifiableBytes(777_777)];
@@ -98,8 +109,10 @@ test('what was written while a node was away is rebuilt when it comes back: plai
   objects.set('parts', Buffer.concat(bodies));
   await client.send(new CopyObjectCommand({ Bucket, Key: 'copy', CopySource: `${Bucket}/plain` }));
   objects.set('copy', objects.get('plain')!);
+  expect(await dataShards()).toEqual([1, 2]);
   await cluster.restart(3);
-  await until(async () => (await maintenance(3)).repair.journal_paid >= 3);
+  await until(async () => (await maintenance(3)).repair.journal_paid >= 1);
+  await until(async () => String(await dataShards()) === '2');
   await until(async () => {
     const { repair } = await maintenance(3);
     return repair.sweep_completed !== '' && repair.sweep_owed + repair.sweep_lost === 0;

@@ -175,6 +175,52 @@ describe('a blob', () => {
     );
   });
 
+  test('that is written while nodes are away survives the loss of any M others', async () => {
+    const cases = fc.record({
+      coding: fc.constantFrom([2, 1], [3, 1], [3, 2], [5, 3]),
+      size: fc.oneof(sizes, fc.integer({ min: 1, max: 70_000 })),
+      seed: fc.nat(),
+    });
+    await fc.assert(
+      fc.asyncProperty(cases, async ({ coding: [k = 1, m = 0], size, seed }) => {
+        const shards = new MemoryShards(k + m, 1 + (seed % (k + m)));
+        const context = contextOf(shards, k, m);
+        const nodeAt = (step: number) => 1 + ((seed + step) % (k + m));
+        const away = 1 + (seed % m);
+        for (let step = 1; step <= away; step += 1) shards.fault(nodeAt(step), { down: true });
+        const bytes = randomBytes(size);
+        const written = await write(context, bodyOf(bytes));
+        shards.faults.clear();
+        for (let step = 1; step <= m; step += 1) shards.fault(nodeAt(away + step), { refuses: true });
+        expect(written.blob.missing).toBeUndefined();
+        expect((await read(context, written, { start: 0, end: size })).equals(bytes)).toBe(true);
+      }),
+      { numRuns: 40 },
+    );
+  });
+
+  test.each([
+    [3, 2, 4, [1, 2]],
+    [2, 1, 3, [1]],
+  ])('of %i+%i is not narrowed to pass a floor of %i', async (k, m, floor, away) => {
+    const shards = new MemoryShards(k + m, 3);
+    for (const node of away) shards.fault(node, { down: true });
+    await expect(write(contextOf(shards, k, m, floor), bodyOf(Buffer.alloc(300_000)))).rejects.toMatchObject({
+      code: 'shards-unavailable',
+    });
+  });
+
+  test.each([1, 2, 3])('of 2+2 on three machines keeps its parity without machine %i', async (away) => {
+    const shards = new MemoryShards(3, 1 + (away % 3));
+    const nodes = [1, 2, 3].map((id) => ({ id, weight: 1, state: 'active', since: 1, disks: 2 }));
+    shards.fault(away, { down: true });
+    const context = { ...contextOf(shards, 2, 2), ring: ringWith(nodes) };
+    const { blob } = await write(context, bodyOf(Buffer.alloc(300_000)));
+    // The machine with two of the four shards leaves too few places for a narrower code.
+    const isStacked = blob.nodes.filter((node) => node === away).length === 2;
+    expect([blob.k, blob.missing?.length]).toEqual(isStacked ? [2, 2] : [1, undefined]);
+  });
+
   test('with spare nodes is written whole although a chosen node refuses', async () => {
     const shards = new MemoryShards(5);
     const context = contextOf(shards, 2, 1);
@@ -394,12 +440,13 @@ test.each([
 });
 
 test.each([
-  ['is replaced by a spare one', 4, false],
-  ['is still tried without a spare, because it may have other disks', 3, true],
-])('a node that reports a hung disk %s', async (_, nodes, isUsed) => {
-  for (const hung of [1, 2, 3]) {
+  ['is replaced by a spare one', 4, 2, false],
+  ['is avoided with a narrower code', 3, 2, false],
+  ['is still tried if nothing else helps, because it may have other disks', 2, 1, true],
+])('a node that reports a hung disk %s', async (_, nodes, k, isUsed) => {
+  for (let hung = 1; hung <= k + 1; hung += 1) {
     const shards = Object.assign(new MemoryShards(nodes), { hasHungDisk: (node) => node === hung });
-    const { blob } = await write(contextOf(shards, 2, 1), bodyOf(randomBytes(200_000)));
+    const { blob } = await write(contextOf(shards, k, 1), bodyOf(randomBytes(200_000)));
     expect([blob.nodes.includes(hung), blob.missing]).toEqual([isUsed, undefined]);
   }
 });

@@ -16,6 +16,8 @@ import { MemoryShards } from '../../support/memory-shards.ts';
 import { clockWithoutTimeouts } from '../../support/test-clock.ts';
 
 const TWO_MACHINES = [{ disks: 2 }, { disks: 2 }];
+/** Such a node takes no shard of a narrowed write. */
+const NEARLY_FULL = { free_bytes: 2 ** 28 };
 
 /** The code is K+1. `reported` overrides what a node says about its disks. */
 function clusterOf(members, k: number) {
@@ -26,6 +28,8 @@ function clusterOf(members, k: number) {
     disks: Array.from({ length: disks }, (_, at) => ({
       state: 'active',
       file_system: `${id}/${at}`,
+      capacity_bytes: 2 ** 31,
+      free_bytes: 2 ** 30,
       room_bytes: shards.faults.get(id)?.full ? 0 : 2 ** 30,
       ...state.reported[id],
     })),
@@ -43,7 +47,12 @@ function clusterOf(members, k: number) {
   const room = new WriteRoom({
     ...parts,
     statuses: { ofAll },
-    clock: { monotonicMs: () => state.nowMs, sleep: async (ms) => void (state.nowMs += ms) },
+    config: { watermark: { full: 0.05, nearFull: 0.15 } },
+    clock: {
+      monotonicMs: () => state.nowMs,
+      sleep: async (ms) => void (state.nowMs += ms),
+      after: () => ({ cancel: () => {} }),
+    },
   });
   const context = {
     ...parts,
@@ -86,7 +95,7 @@ test.each([
   ['an earlier release', 2, { room_bytes: undefined, file_system: undefined, free_bytes: 1 }],
 ])('the restart of a full node lets no write pass without parity, with %s', async (_name, k, reported) => {
   const { shards, state, write } = clusterOf([{}, {}, {}], k);
-  state.reported[3] = reported;
+  state.reported = { 1: NEARLY_FULL, 3: reported };
   shards.fault(2, { full: k === 1 });
   shards.fault(3, { full: true });
   expect([await write(), await write()]).toEqual(['store-full', 'store-full']);
@@ -106,7 +115,7 @@ test.each([
   shards.fault(3, {});
   expect(await write()).toBe('survives 1, lacks 0');
   shards.fault(3, fault);
-  state.reported[3] = reported;
+  state.reported = { 1: NEARLY_FULL, 3: reported };
   expect([await write(), await write()]).toEqual(Array(2).fill('survives 0, lacks 1'));
 });
 
@@ -128,6 +137,32 @@ test('a node that refuses only its second shard gets one shard of the next attem
   ]);
 });
 
+test.each([60_000, 300_000])(
+  'a write of %i bytes is narrowed only if no node gets nearly full',
+  async (size) => {
+    const { shards, state, write } = clusterOf([{}, {}, {}], 2);
+    shards.fault(3, { down: true });
+    state.reported[2] = { free_bytes: 0.15 * 2 ** 31 + size + 1 };
+    expect(await write(size)).toBe('survives 1, lacks 0');
+    state.reported[2] = { free_bytes: 0.15 * 2 ** 31 + size - 1 };
+    expect(await write(size)).toBe('survives 0, lacks 1');
+  },
+);
+
+test('a narrowed write that meets a full node is repeated with smaller shards', async () => {
+  const { shards, write } = clusterOf([{}, {}, {}], 2);
+  shards.fault(3, { down: true });
+  const put = shards.put.bind(shards);
+  shards.put = (node, request) => {
+    shards.fault(2, { fullLater: request.lengthBytes > 200_000 });
+    return put(node, request);
+  };
+  expect([await write(300_000), await write(300_000, 0)]).toEqual([
+    'shards-unavailable',
+    'survives 0, lacks 1',
+  ]);
+});
+
 test('the refusal of a large shard does not hide that of a small one', () => {
   const { ring, room } = clusterOf([{}, {}], 1);
   for (const shardBytes of [100, 10_000]) room.noteRefusal(ring, { node: 1, shardBytes, otherShards: 0 });
@@ -135,7 +170,8 @@ test('the refusal of a large shard does not hide that of a small one', () => {
 });
 
 test('a node that has stored a shard since its refusal does not count as full in an outage', async () => {
-  const { shards, write } = clusterOf([{}, {}, {}], 2);
+  const { shards, state, write } = clusterOf([{}, {}, {}], 2);
+  state.reported[1] = NEARLY_FULL;
   shards.fault(3, { full: true });
   expect([await write(), await write()]).toEqual(['store-full', 'store-full']);
   shards.fault(3, {});

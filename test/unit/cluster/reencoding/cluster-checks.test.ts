@@ -4,9 +4,12 @@ import { expect, test } from '@jest/globals';
 import {
   isShortOfSsd,
   obstacleOf,
+  obstacleToWidening,
   refusalOf,
+  riskOfWidening,
   workersOf,
 } from '../../../../src/cluster/reencoding/cluster-checks.ts';
+import { WIDENING_WAITS } from '../../../../src/cluster/health/phrases.ts';
 import { ringWith } from '../../../support/placement.ts';
 
 const GIB = 2 ** 30;
@@ -147,4 +150,23 @@ test.each([
   const ssd = { kind: 'ssd', state, capacity_bytes: 100, free_bytes: 10 };
   const last = node(6, { disks: [ssd] }, { state: ofNode });
   expect(isShortOfSsd(cluster(last))).toBe(!yields);
+});
+
+test('widening uses the reserve that other work leaves, and waits for a node without asking for anything', () => {
+  const withFree = (gib) => cluster(node(6, { free_fraction: gib / 100, disks: [disk(100, gib)] }));
+  expect(obstacleOf(withFree(8), WIDE)).toMatch(/is free on node 6/);
+  expect(obstacleToWidening(withFree(8), WIDE)).toBeUndefined();
+  expect(obstacleToWidening(withFree(5.5), WIDE)).toMatch(/is free on too many/);
+  expect(obstacleToWidening(cluster(node(6, null)), WIDE)).toBe(WIDENING_WAITS);
+});
+
+test.each([
+  ['three machines', [{}, {}, {}], false],
+  ['two machines', [{ disks: 2 }, { disks: 2 }], true],
+  ['two racks', [{ domain: 'a' }, { domain: 'a' }, { domain: 'b' }], true],
+])('widening 1+1 on %s needs rs set if it costs protection', (_name, members, isRisky) => {
+  const ring = ringWith(members.map((member, at) => node(at + 1, {}, member).member));
+  expect(riskOfWidening({ ring }, { k: 1, m: 1 }, { k: 2, m: 1 })?.includes('rs set 2+1') ?? false).toBe(
+    isRisky,
+  );
 });

@@ -33,6 +33,15 @@ test.each([
   expect([move(false), move(true)]).toEqual([undefined, code && { name: 'STANDARD', floor: 2, ...code }]);
 });
 
+test.each([
+  ['is widened', undefined, { k: 1, m: 1 }, 2],
+  ['waits for a pending class', [pending(HOT)], { k: 1, m: 1 }, undefined],
+  ['stays if it is a full copy', undefined, { k: 1, m: 1, fullCopy: true }, undefined],
+  ['stays if it has more parity', undefined, { k: 1, m: 2 }, undefined],
+])('without rs set, a blob with fewer data shards %s', (_name, storageClasses, blob, k) => {
+  expect(moveOf({ erasure, storageClasses }, undefined, blob)?.k).toBe(k);
+});
+
 test('a blob that has moved has no further move, and a full copy stays one', () => {
   const definitions = [HOT, pending(HOT), undefined].flatMap((hot) =>
     [COLD, pending(COLD), undefined].map((cold) => [hot, cold].filter(Boolean)),

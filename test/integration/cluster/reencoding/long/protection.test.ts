@@ -57,6 +57,12 @@ function fillWarm() {
   context.room.classHasRoom = ({ name }) => name !== WARM.name;
 }
 const stopNode = () => bench.shards.fault(3, { down: true });
+/** No write is narrowed then. */
+function stopNodeWithLittleRoom() {
+  context.room = new WriteRoom({ ...context, statuses: { ofAll: async () => new Map() } });
+  Object.assign(context.room, { classHasRoom: () => true, hasPlenty: async () => false });
+  stopNode();
+}
 
 /** The class and the layout of every record, including versions and those that snapshots retain. */
 async function stored(): Promise<string[]> {
@@ -201,7 +207,7 @@ test('objects, versions and snapshots that share the blob of a weaker copy are r
 });
 
 test.each([
-  ['a node is down', stopNode],
+  ['a node is down and room is short', stopNodeWithLittleRoom],
   ['the class overflows into a weaker one', fillWarm],
 ])('while %s, appends merge with each other but not with earlier bytes', async (_, weaken) => {
   await bench.put('log', body, inClass(WARM));
@@ -249,9 +255,14 @@ const reencrypt = () => bench.multipart.reencrypt(bench.request('key', { kms, se
 const copyOntoItself = () => bench.copy('key', 'key', inClass(WARM, { customerKey: secret }));
 
 test.each([
-  ['re-encryption', 'a node is down', reencrypt, stopNode],
+  ['re-encryption', 'a node is down and room is short', reencrypt, stopNodeWithLittleRoom],
   ['re-encryption', 'the class overflows', reencrypt, fillWarm],
-  ['an encrypting copy onto itself', 'a node is down', copyOntoItself, stopNode],
+  [
+    'an encrypting copy onto itself',
+    'a node is down and room is short',
+    copyOntoItself,
+    stopNodeWithLittleRoom,
+  ],
 ])('%s is refused while %s, and succeeds afterwards', async (_what, _when, rewrite, weaken) => {
   await bench.put('key', body, inClass(WARM));
   const before = await bench.record('key');
@@ -263,6 +274,21 @@ test.each([
   bench.shards.fault(3, {});
   await rewrite();
   expect(await bench.record('key')).toMatchObject({ customerKey: {}, blobs: [{ m: 1, diskKind: 'hdd' }] });
+});
+
+test.each([
+  ['re-encryption', reencrypt],
+  ['an encrypting copy onto itself', copyOntoItself],
+  ['an append that merges', () => append('key', body, 8)],
+])('%s keeps the parity while a node is down, and is widened afterwards', async (_what, rewrite) => {
+  await bench.put('key', body, inClass(WARM));
+  stopNode();
+  await rewrite();
+  expect(await stored()).toContain('STANDARD_IA 1+1 hdd');
+  expect(new Set(spareShardsOf(await blobsOf('key')))).toEqual(new Set([1]));
+  bench.shards.fault(3, {});
+  await settle();
+  expect(new Set(await stored())).toEqual(new Set(['STANDARD_IA 2+1 hdd']));
 });
 
 test('a closed deletion gate lets data gain parity, but not lose it', async () => {
