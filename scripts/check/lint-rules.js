@@ -45,6 +45,45 @@ const noJoinedAddress = {
   },
 };
 
+/** A name that ends in the unit of a time, or a call of `Math`, `Date.UTC` or `getTime`. */
+const MILLISECONDS = /(^ms|Ms|MsOf|_MS|^getTime|^UTC)$/;
+
+/** The rule has no types, so it tells a number by its form and its name. */
+function isMilliseconds(node) {
+  switch (node.type) {
+    case 'Literal':
+      return typeof node.value === 'number';
+    case 'Identifier':
+      return MILLISECONDS.test(node.name);
+    case 'MemberExpression':
+      return node.object.name === 'Math' || isMilliseconds(node.property);
+    case 'CallExpression':
+      return isMilliseconds(node.callee);
+    case 'BinaryExpression':
+      return node.operator !== '+' || isMilliseconds(node.left);
+    case 'ChainExpression':
+      return isMilliseconds(node.expression);
+    case 'LogicalExpression':
+      return isMilliseconds(node.left) && isMilliseconds(node.right);
+    default:
+      // The fields of a date.
+      return node.type === 'SpreadElement';
+  }
+}
+
+const noGuessedTime = {
+  create(context) {
+    const message = 'Parse a time with core/time-text, and give a number a name that ends in Ms.';
+    return {
+      "MemberExpression[object.name='Date'][property.name='parse']": (node) =>
+        context.report({ node, message }),
+      "NewExpression[callee.name='Date'][arguments.length=1]"(node) {
+        if (!isMilliseconds(node.arguments[0])) context.report({ node, message });
+      },
+    };
+  },
+};
+
 export default {
   meta: { name: 'predastore' },
   rules: {
@@ -59,6 +98,7 @@ export default {
       "CallExpression[callee.property.name='kill'][arguments.0.object.name='process'][arguments.0.property.name='pid']":
         'Use exitBySignal() of platform/exit, which delivers the output first.',
     }),
+    'no-guessed-time': noGuessedTime,
     'no-joined-address': noJoinedAddress,
     'no-unicode-spaces': forbid({
       'CallExpression[callee.property.name=/^(trim|trimStart|trimEnd|normalize)$/]':

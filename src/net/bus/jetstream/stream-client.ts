@@ -17,6 +17,7 @@ import { JetStreamApiError, type StreamInfo } from '@nats-io/jetstream';
 import { headers, type MsgHdrs } from '@nats-io/transport-node';
 import { assert } from '../../../base/core/assert.ts';
 import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
+import { isoTimeMs } from '../../../base/core/time-text.ts';
 import type { BusConnection } from '../connection.ts';
 import { anyFields, parsed } from '../../../contracts/stored-fields.ts';
 
@@ -349,7 +350,7 @@ export class StreamClient {
         sequence: seq,
         payload: Buffer.from(data ?? '', 'base64'),
         messageId: messageIdOf(headerText),
-        storedMs: Date.parse(time ?? ''),
+        storedMs: isoTimeMs(time ?? ''),
         beginsPair: headerText.includes(`\n${PAIR_HEADER}:`),
       },
     };
