@@ -74,12 +74,12 @@ function secondsOf(time: string): number {
   return Math.floor(httpTimeMs(time) / 1000);
 }
 
-/** A list of entity tags, quoted or bare (S3 clients send both), weak prefixes ignored, or `*`. */
+/**
+ * A list of entity tags, or `*`. As at AWS, quotes, commas and blanks all separate them, so a tag may be bare
+ * or quoted twice. A weak prefix is ignored.
+ */
 function tagMatches(header: string, etag: string): boolean {
-  return header.split(',').some((part) => {
-    const tag = part.trim().replace(/^W\//, '').replace(/^"|"$/g, '');
-    return tag === '*' || tag === etag;
-  });
+  return header.split(/(?:W\/|[", \t])+/).some((tag) => tag === '*' || tag === etag);
 }
 
 /** Undefined when the header is absent or not a date (then it does not count). Dates have seconds only. */

@@ -36,6 +36,9 @@ describe('conditions of a read', () => {
     [{ ifNoneMatch: '"abc"', ifModifiedSince: earlier }, 'not-modified'],
     [{ ifNoneMatch: '"x"', ifModifiedSince: later }, 'proceed'],
     [{ ifModifiedSince: 'no date' }, 'proceed'],
+    [{ ifUnmodifiedSince: '0' }, 'proceed'],
+    [{ ifMatch: '""abc""' }, 'proceed'],
+    [{ ifNoneMatch: `"other"\tW/"abc"` }, 'not-modified'],
   ])('%j gives %s', (conditions, verdict) => {
     expect(evaluateReadConditions(conditions, record)).toBe(verdict);
   });

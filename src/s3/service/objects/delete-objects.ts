@@ -2,9 +2,10 @@
 
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
-import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidArgument, isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
 import { BULK_DELETIONS_MAX, DELETIONS_PER_REQUEST_MAX } from '../../../base/core/limits.ts';
 import { httpTimeMs } from '../../../base/core/time-text.ts';
+import { undefinedOn } from '../../../base/core/errors.ts';
 import type { Conditions, RemoveOutcome, RemoveRequest } from '../../../objects/object-store.ts';
 import { Limiter } from '../../../base/platform/limiter.ts';
 import { authorizeBucket, findBucket, noSuchBucket, refusedKeys } from '../access/access.ts';
@@ -85,7 +86,9 @@ async function removeOne(
   try {
     const { Key: key } = target;
     requireKey(key);
-    const version = versionOf(target.VersionId);
+    const version = undefinedOn(isS3Error, () => versionOf(target.VersionId));
+    // AWS reports a malformed id as InvalidArgument only in DeleteObject.
+    if (version === undefined) return new S3Error('NoSuchVersion');
     const conditions = removalConditionsOf(conditionsOfTarget(target));
     const outcome = await parts.objects.remove({ ...common, key, ...version, conditions });
     return isGone(outcome) ? deletedOf(target, outcome) : removalErrorOf(outcome, { ...common, key });

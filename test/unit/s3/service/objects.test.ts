@@ -350,6 +350,12 @@ describe('deleting', () => {
     ]);
   });
 
+  test('many keys reports a malformed version id as a missing version', async () => {
+    const Delete = { Objects: [{ Key: 'cat', VersionId: 'not an id' }] };
+    const { result } = await bench.ask('DeleteObjects', { Bucket: 'photos', Delete });
+    expect(result.Errors).toMatchObject([{ Key: 'cat', VersionId: 'not an id', Code: 'NoSuchVersion' }]);
+  });
+
   test('many keys can be conditional, and quiet', async () => {
     await bench.ask('PutObject', OBJECT, { body: 'meow' });
     const objects = [{ Key: 'cat', ETag: '"other"' }, { Key: 'absent' }];
