@@ -68,12 +68,14 @@ export async function optionsObject(request: GatewayRequest): Promise<GatewayRep
   if (origin === undefined)
     throw new S3Error('BadRequest', 'Insufficient information. Origin request header needed.');
   const method = headerValue(headers, 'access-control-request-method');
-  if (method === undefined) throw new S3Error('BadRequest', 'Invalid Access-Control-Request-Method: null');
+  // AWS was seen to answer 403 without a method. For a bucket, ceph/s3-tests requires 400.
+  if (method === undefined && key === '')
+    throw new S3Error('BadRequest', 'Invalid Access-Control-Request-Method: null');
   const { result } = await request.call('OptionsObject', {
     Bucket: bucket,
     ...(key === '' ? {} : { Key: key }),
     Origin: origin,
-    RequestMethod: method,
+    RequestMethod: method ?? 'OPTIONS',
     RequestHeaders: [...requestedHeaders(headers)],
   });
   return { status: 200, headers: crossOriginHeaders(result) };

@@ -9,7 +9,7 @@ import { CORS_RULES_MAX, RULE_ID_CHARACTERS_MAX } from '../../../base/core/limit
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { isSnapshotBucketName } from '../../../contracts/snapshot-buckets.ts';
-import { noSuchBucket, requireBucketName } from '../access/access.ts';
+import { requireBucketName } from '../access/access.ts';
 import { resolveReadable } from '../snapshot-reads/snapshot-names.ts';
 
 export const corsOperations = (parts: ServiceParts) => ({
@@ -85,8 +85,7 @@ function optionsObject(parts: ServiceParts): TypedHandler<'OptionsObject'> {
   return async (request, call) => {
     const { Bucket: name, Origin: origin, RequestMethod: method, RequestHeaders: headers = [] } = request;
     if (!isSnapshotBucketName(name)) requireBucketName(name);
-    if (!METHODS.has(method))
-      throw new S3Error('BadRequest', `Invalid Access-Control-Request-Method: ${method}`);
+    if (!METHODS.has(method)) throw unknownMethod(request);
     const bucket = await resolveReadable(parts, name);
     const rules = bucket?.settings?.cors?.CORSRules;
     if (rules === undefined) {
@@ -94,12 +93,18 @@ function optionsObject(parts: ServiceParts): TypedHandler<'OptionsObject'> {
       const { origins, refusal } = defaultsFor(parts, call);
       const allowed = allowedByDefault(origins, { origin, method, headers });
       if (allowed !== undefined) return { result: allowed };
-      throw bucket === undefined ? noSuchBucket(name) : forbidden(request, refusal);
+      throw forbidden(request, bucket === undefined ? NO_BUCKET : refusal);
     }
     const rule = matchingRule(rules, { origin, method, headers });
     if (rule === undefined) throw forbidden(request, NOT_ALLOWED);
     return { result: allowedByRule(rule, { origin, method, headers }) };
   };
+}
+
+function unknownMethod(request: Parameters<typeof forbidden>[0]): S3Error {
+  const { RequestMethod: method } = request;
+  if (/^[A-Z-]+$/.test(method)) return forbidden(request, NOT_ALLOWED);
+  return new S3Error('BadRequest', `Invalid Access-Control-Request-Method: ${method}`);
 }
 
 function allowedByRule(rule: CorsRule, { origin, headers }: CrossOriginRequest): ReplyOf<'OptionsObject'> {
@@ -114,6 +119,7 @@ function allowedByRule(rule: CorsRule, { origin, headers }: CrossOriginRequest):
   });
 }
 
+const NO_BUCKET = 'CORSResponse: Bucket not found';
 const NO_RULES = 'CORSResponse: CORS is not enabled for this bucket.';
 const NO_DEFAULT = `${NO_RULES} Give it CORS rules, or ask the operator to add the origin to s3.default_cors_origins.`;
 

@@ -138,10 +138,16 @@ describe('CORS rules', () => {
 
   test.each<[string, Record<string, string>, number, string]>([
     ['without an origin', {}, 400, 'BadRequest'],
-    ['without a method', { origin: 'https://a.example.org' }, 400, 'BadRequest'],
+    ['without a method', { origin: 'https://a.example.org' }, 403, 'AccessForbidden'],
     [
       'with an unknown method',
       { origin: 'https://a.example.org', 'access-control-request-method': 'PATCH' },
+      403,
+      'AccessForbidden',
+    ],
+    [
+      'with a method in lower case',
+      { origin: 'https://a.example.org', 'access-control-request-method': 'put' },
       400,
       'BadRequest',
     ],
@@ -174,6 +180,8 @@ describe('CORS rules', () => {
     const reply = await fetched('OPTIONS', '/photos', asked);
     expect(reply.status).toBe(403);
     expect(reply.body).toContain('CORS is not enabled for this bucket');
+    expect((await fetched('OPTIONS', '/absent/cat.jpg', asked)).status).toBe(403);
+    expect((await fetched('OPTIONS', '/photos', { origin: asked.origin })).status).toBe(400);
   });
 
   test('expose replies and errors to scripts, but not to other origins', async () => {
