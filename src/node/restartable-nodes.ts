@@ -73,7 +73,8 @@ export class RestartableNodes implements ProcessControl, Omit<RunningNode, 'stop
 
   async start(): Promise<this> {
     await (this.#settled = this.#startWith(this.#settings));
-    await this.#sockets?.noteStarted();
+    // After a crash, a port that stays open would keep Viperblock from the other gates until the next start.
+    if (!this.#endpoint.hasSpareSpinifexGate) await this.#sockets?.noteStarted();
     return this;
   }
 

@@ -57,12 +57,14 @@ interface IsolationPlan {
   readonly config: Config;
   readonly self: NodeId;
   readonly bus: Bus;
-  readonly metadata: Pick<MetadataPlane, 'buckets'>;
+  readonly metadata: Pick<MetadataPlane, 'buckets' | 'isFenced'>;
+  /** Learns twice a second whether the node is isolated or fenced. */
+  readonly showUnable?: (isUnable: boolean) => void;
 }
 
 /** While `isNeeded` is false, a node that is not known to be isolated sends nothing. */
 export function watchIsolation(
-  { config, self, bus, metadata }: IsolationPlan,
+  { config, self, bus, metadata, showUnable }: IsolationPlan,
   { clock, logger }: Runtime,
   isNeeded: () => boolean,
 ): { readonly isIsolated: () => boolean; readonly stop: () => void } {
@@ -88,6 +90,7 @@ export function watchIsolation(
     sharedTickMs: INTERVAL_MS,
     step: async () => {
       if (isIsolated || isNeeded()) isIsolated = await check.isIsolated();
+      if (!stopping.signal.aborted) showUnable?.(isIsolated || metadata.isFenced);
     },
   }).start(logger);
   return { isIsolated: () => isIsolated, stop: () => stopping.abort() };

@@ -70,6 +70,7 @@ interface ServerPlan {
   readonly logins?: LoginCallers | undefined;
   readonly changeFeed?: ChangeFeed;
   readonly isIsolated?: () => boolean;
+  readonly showUnable?: (isUnable: boolean) => void;
   readonly writeTokens?: ServiceParts['writeTokens'];
 }
 

@@ -5,6 +5,7 @@
 //   1. Health checks never wait. They fail from the moment when this node alone stops serving.
 //   2. A load balancer does not wait either, because it can use the other nodes. Before a stop, it is still
 //      served for as long as it may take to notice.
+//   3. Viperblock is sent to another gate while this node alone cannot serve (gateway/gate-failover.ts).
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
@@ -15,6 +16,7 @@ import { PROJECT_DIRECTORY } from '../../base/platform/version.ts';
 import type { HttpQuicServer } from '../../net/transport/quic/http-over-quic.ts';
 import type { WorkersPlan } from '../gateway-workers/start-gateway-workers.ts';
 import type { WorkerPool } from '../gateway-workers/worker-pool.ts';
+import { hasSpareGate } from '../gateway/gate-failover.ts';
 import type { GatewayOptions, RequestHandler } from '../gateway/gateway.ts';
 import type { Readiness } from '../gateway/node-routes.ts';
 import type { SiteRouter } from '../gateway/operation.ts';
@@ -56,6 +58,8 @@ export class S3Endpoint {
   #workers: WorkerPool | undefined;
   #quic: readonly (HttpQuicServer | undefined)[] = [];
   #balancers: readonly string[] = [];
+  #plan: ListenersPlan | undefined;
+  #isUnable = false;
   #isAnnounced = false;
   #release: (() => void) | undefined;
   #notReady: string | undefined;
@@ -85,6 +89,11 @@ export class S3Endpoint {
     return this.#ending !== undefined;
   }
 
+  /** Whether Spinifex's guests have another gate that serves without this node. */
+  get hasSpareSpinifexGate(): boolean {
+    return this.#hasSpareGate && this.#plan?.config.hostEntries === true;
+  }
+
   /** Whether this process listens on the TCP port already. */
   readonly hasPort = (port: number): boolean => this.#listeners.has(port);
 
@@ -94,6 +103,8 @@ export class S3Endpoint {
     this.#notReady = STARTING;
     this.#ending = undefined;
     this.#balancers = balancersOf(plan);
+    this.#plan = plan;
+    this.#updateFailover();
     await Promise.all([this.#closeWorkers(0), this.#closeQuic()]);
     this.#isAnnounced = false;
     await this.#listeners.apply(plan);
@@ -102,6 +113,13 @@ export class S3Endpoint {
   /** Until the next `serve`, the node is not ready for this reason. */
   readonly showWaiting = (reason: string): void => {
     this.#notReady = reason;
+    this.#updateFailover();
+  };
+
+  /** Reports whether the components run, but are fenced or cut off from the cluster. */
+  readonly showUnable = (isUnable: boolean): void => {
+    this.#isUnable = isUnable;
+    this.#updateFailover();
   };
 
   /** Connects the listeners to the components of `plan`. After `stop`, requests wait again. */
@@ -135,6 +153,7 @@ export class S3Endpoint {
     if (!this.isEnding) {
       this.#release?.();
       this.#release = this.#notReady = undefined;
+      this.#updateFailover();
     }
     return { stop: () => this.#hold() };
   }
@@ -146,6 +165,7 @@ export class S3Endpoint {
   async drain(reason: string): Promise<void> {
     const servesBalancer = this.#balancers.length > 0 && this.gate.state === 'open';
     this.#ending = reason;
+    this.#updateFailover();
     if (servesBalancer) await this.#runtime.clock.sleep(BALANCER_NOTICE_MS);
     // The clients of the workers connect to the main thread, which can hold their requests.
     const workersClosed = this.#closeWorkers(SERVING_DRAIN_MS + HOLDING_DRAIN_MS);
@@ -178,6 +198,15 @@ export class S3Endpoint {
     if (this.#handler !== undefined) return this.#handler.handle(request, response, this.gate.draining, site);
     answerWhileWaiting(request, response, this.#ending ?? this.#notReady ?? STARTING);
     return Promise.resolve();
+  }
+
+  get #hasSpareGate(): boolean {
+    return this.#plan !== undefined && hasSpareGate(this.#plan.config, this.#plan.node);
+  }
+
+  #updateFailover(): void {
+    const isAway = this.#isUnable || (this.#ending ?? this.#notReady) !== undefined;
+    this.gate.setFailover(isAway && this.#hasSpareGate);
   }
 
   #hold(): void {

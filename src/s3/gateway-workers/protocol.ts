@@ -172,6 +172,7 @@ export interface WorkerMethods {
   secure(certificate: Certificate): Promise<void>;
   setState(state: NodeState): void;
   setHeld(isHeld: boolean): void;
+  setFailover(isOn: boolean): void;
   /** Empties the buffer pool of the thread, and starts a garbage collection. */
   releaseMemory(none: undefined): void;
   /** Resolves with whether the running requests ended within the limit. */

@@ -98,6 +98,10 @@ export class WorkerGateway implements WorkerMethods {
     release?.();
   }
 
+  setFailover(isOn: boolean): void {
+    this.#gate.setFailover(isOn);
+  }
+
   releaseMemory(): void {
     bodyBuffers.clear();
     supervise(collectGarbage(), this.#runtime.logger, 'collecting garbage');

@@ -102,6 +102,10 @@ export class WorkerPool implements GateFollower {
     for (const { channel } of this.#threads) channel.tell('setHeld', isHeld);
   }
 
+  setFailover(isOn: boolean): void {
+    for (const { channel } of this.#threads) channel.tell('setFailover', isOn);
+  }
+
   /** Each worker has its own heap and buffer pool, and V8 starts no collection in a quiet thread. */
   releaseMemory(): void {
     for (const { channel } of this.#serving) channel.tell('releaseMemory', undefined);
@@ -136,6 +140,7 @@ export class WorkerPool implements GateFollower {
     void thread.ended.then((error) => this.#onEnded(thread, { worker, address, error }));
     channel.tell('setState', this.#state());
     channel.tell('setHeld', this.#plan.gate.state !== 'open');
+    channel.tell('setFailover', this.#plan.gate.failsOver);
     try {
       await channel.ask('listen', { address, certificate: present(this.#certificate, 'a certificate') });
     } catch (error) {

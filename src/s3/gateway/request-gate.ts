@@ -5,12 +5,14 @@
 //   1. A connection has at most one request here (connection.ts), so the connection limit bounds the queue.
 //   2. A held request whose client has gone is dropped. The client may have repeated it elsewhere.
 //   3. No request is held for longer than HOLD_MAX_MS. After that, requests get 503 until the release.
-//   4. A request that another node can serve instead is not held.
+//   4. A request that another node can serve instead is not held: that of a load balancer, and that of
+//      Viperblock (gate-failover.ts).
 //   5. The time here does not count towards the expiry of a signature, a session or a key (`heldMsOf`).
 
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { settledWithin, type Clock, type Timer } from '../../base/platform/clock.ts';
+import { movesToOtherGate, sendToOtherGate } from './gate-failover.ts';
 import { minioProbeOf } from './minio/health-checks.ts';
 
 /** The AWS CLI gives up on a silent connection after 60 s. */
@@ -38,6 +40,7 @@ export function heldMsOf(request: IncomingMessage): number {
 /** The gates of other threads, which hold and drain together with this one. */
 export interface GateFollower {
   setHeld(isHeld: boolean): void;
+  setFailover(isOn: boolean): void;
   drain(limitMs: number): Promise<boolean>;
 }
 
@@ -46,8 +49,9 @@ export class RequestGate {
   readonly #clock: Clock;
   readonly #hasOtherNode: (request: IncomingMessage) => boolean;
   readonly #held: HeldRequest[] = [];
-  /** The S3 requests that are running, with their ends. */
-  readonly #running = new Map<IncomingMessage, Promise<void>>();
+  /** The responses of the S3 requests that are running, with their ends. */
+  readonly #running = new Map<ServerResponse, Promise<void>>();
+  #failsOver = false;
   #holds = 0;
   #expiry: Timer | undefined;
   #hasExpired = false;
@@ -64,6 +68,24 @@ export class RequestGate {
     return this.#hasExpired ? 'refusing' : 'holding';
   }
 
+  get failsOver(): boolean {
+    return this.#failsOver;
+  }
+
+  /**
+   * While it is on, Viperblock is sent to another gate. Its running requests lose their connections, which
+   * cancels them, unless their replies have begun.
+   */
+  setFailover(isOn: boolean): void {
+    if (isOn === this.#failsOver) return;
+    this.#failsOver = isOn;
+    this.follower?.setFailover(isOn);
+    if (!isOn) return;
+    const open = [...this.#running.keys(), ...this.#held.map(({ response }) => response)];
+    for (const { req: request, headersSent } of open)
+      if (!headersSent && movesToOtherGate(request)) request.socket.destroy();
+  }
+
   /** Whether no S3 request is running on this thread. */
   get isIdle(): boolean {
     return this.#running.size === 0;
@@ -76,7 +98,11 @@ export class RequestGate {
 
   /** Calls `serve` now, or after the release. Probes are never held. */
   pass(request: IncomingMessage, response: ServerResponse, serve: () => Promise<void>): Promise<void> {
-    if (this.#holds === 0 || isProbe(request)) return this.#run(request, serve);
+    if (this.#failsOver && movesToOtherGate(request)) {
+      sendToOtherGate(response);
+      return Promise.resolve();
+    }
+    if (this.#holds === 0 || isProbe(request)) return this.#run(request, response, serve);
     if (this.#hasOtherNode(request)) {
       // By default, nginx tries its next server after a closed connection, but not after a 503.
       request.socket.destroy();
@@ -119,12 +145,12 @@ export class RequestGate {
       this.follower?.drain(limitMs),
       settledWithin(this.#clock, limitMs, ends),
     ]);
-    return isFollowerDrained !== false && !running.some(([request]) => this.#running.has(request));
+    return isFollowerDrained !== false && !running.some(([response]) => this.#running.has(response));
   }
 
   /** Closes the connections of the S3 requests that are running on this thread. */
   cutRunning(): void {
-    for (const { socket } of this.#running.keys()) socket.destroy();
+    for (const { req: request } of this.#running.keys()) request.socket.destroy();
   }
 
   /** Answers 503 instead of holding, because the node stops or has waited for too long. */
@@ -138,11 +164,11 @@ export class RequestGate {
   }
 
   /** An admin call is not counted, because it may be the one that waits for the drain. */
-  #run(request: IncomingMessage, serve: () => Promise<void>): Promise<void> {
+  #run(request: IncomingMessage, response: ServerResponse, serve: () => Promise<void>): Promise<void> {
     if (request.url?.startsWith('/-/') === true) return serve();
     const end = serve();
-    const forget = (): boolean => this.#running.delete(request);
-    this.#running.set(request, end);
+    const forget = (): boolean => this.#running.delete(response);
+    this.#running.set(response, end);
     void end.then(forget, forget);
     return end;
   }
@@ -157,9 +183,9 @@ export class RequestGate {
     this.#expiry?.cancel();
     this.#expiry = undefined;
     this.#hasExpired = false;
-    for (const { request, sinceMs, serve, resolve } of this.#held.splice(0)) {
+    for (const { request, response, sinceMs, serve, resolve } of this.#held.splice(0)) {
       heldTimes.set(request, Math.ceil(this.#clock.monotonicMs() - sinceMs));
-      resolve(request.socket.destroyed ? undefined : this.#run(request, serve));
+      resolve(request.socket.destroyed ? undefined : this.#run(request, response, serve));
     }
   }
 }

@@ -1,5 +1,5 @@
-// A client with one address, such as Viperblock, waits while its node starts or restarts, and is served by the
-// other nodes while its own cannot serve. `make test-guests` does the same under systemd.
+// A client with one address waits while its node starts or restarts, and is served by the other nodes while its
+// own cannot serve. `make test-guests` does the same under systemd. gate-failover.test.ts has several gates.
 
 import { randomBytes } from 'node:crypto';
 import { open, readFile, writeFile } from 'node:fs/promises';
@@ -11,11 +11,12 @@ import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@j
 import { acceptsConnections } from '../../../src/cluster/nats-server/port-probes.ts';
 import { VIEW_FILE } from '../../../src/metadata/view/view-file.ts';
 import { PORTS, TestCluster } from '../../support/cluster.ts';
-import { Volume } from '../../support/faults/volume.ts';
+import { chunkKeyOf, Volume } from '../../support/faults/volume.ts';
 import { until, untilValue } from '../../support/until.ts';
 
 const CHUNK_BYTES = 4 * 1024 * 1024;
 const READERS = 8;
+const READ_KEY_END = chunkKeyOf(0).slice(-12);
 /** The larger bodies fill the buffers, so that the node does not read to the end of the connection. */
 const ABANDONED_BYTES = [100, 600_000, 1_500_000];
 const LARGE = randomBytes(32 * 1024 * 1024);
@@ -26,7 +27,7 @@ let cluster, wire, volume;
 async function startCluster(options) {
   cluster = await TestCluster.start(options);
   wire = cluster.wire(1, { silenceMs: 60_000 });
-  volume = new Volume(wire, 'volume', CHUNK_BYTES);
+  volume = new Volume([wire], 'volume', CHUNK_BYTES);
   await volume.prepare();
 }
 
@@ -112,7 +113,7 @@ describe('three nodes', () => {
     await cluster.launch(1);
     await until(() => acceptsConnections(new URL(cluster.endpoint(1)).hostname, PORTS.s3));
 
-    const held = wire.send({ method: 'GET', path: '/volume/base' });
+    const held = wire.send({ method: 'GET', path: `/volume/${chunkKeyOf(0)}` });
     const impatient = cluster.wire(1, { silenceMs: 500 });
     for (const bytes of ABANDONED_BYTES) {
       const put = impatient.send({ method: 'PUT', path: `/volume/${bytes}`, body: Buffer.alloc(bytes) });
@@ -137,7 +138,7 @@ describe('three nodes', () => {
     await until(async () => {
       const file = await open(join(cluster.directory, 'node-1/view', VIEW_FILE), 'r+');
       const bytes = await file.readFile();
-      for (let at = bytes.indexOf('base'); at >= 0; at = bytes.indexOf('base', at + 1))
+      for (let at = bytes.indexOf(READ_KEY_END); at >= 0; at = bytes.indexOf(READ_KEY_END, at + 1))
         await file.write('c', at);
       await file.close();
       await wire.send({ method: 'PUT', path: '/volume/chunk', body: Buffer.alloc(1) });

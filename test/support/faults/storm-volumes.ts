@@ -41,7 +41,7 @@ export class StormVolumes {
   constructor(cluster: FaultCluster, shardCount: number) {
     this.#hasSpareNode = cluster.nodes.length > shardCount;
     const volumeOn = (node: number) =>
-      new Volume(cluster.wire(node, SILENCE_MS), `volume-${node}`, CHUNK_BYTES);
+      new Volume([cluster.wire(node, SILENCE_MS)], `volume-${node}`, CHUNK_BYTES);
     this.#volumes = new Map(cluster.nodes.map((node) => [node, volumeOn(node)]));
   }
 

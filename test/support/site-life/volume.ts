@@ -1,11 +1,13 @@
-// Uses a bucket as Viperblock does for one volume: it writes chunks of 4 MiB once, overwrites a checkpoint that
-// names the live ones, reads small ranges, and deletes the chunks that the checkpoint no longer names.
+// Uses a bucket as Viperblock does for one volume: it writes chunks of 4 MiB once, adds a map head that names
+// the live ones, reads small ranges, and deletes the chunks and heads that the newest head has replaced.
+// It finds that head with a listing, as Viperblock does outside the bucket `predastore`.
 //
 // It knows only the first machine, and makes three attempts. A call that fails is a fault, unless the store is
 // full or an event has declared an outage.
 
 import * as s3 from '@aws-sdk/client-s3';
-import { withThreeAttempts } from '../faults/volume.ts';
+import { headKeyOf } from '../faults/map-head-workload.ts';
+import { chunkKeyOf, withThreeAttempts } from '../faults/volume.ts';
 import { SEED_BYTES, verifiableBytes } from '../verifiable-bytes.ts';
 import { Application, mayPass, statusOf } from './application.ts';
 
@@ -13,7 +15,7 @@ const CHUNK_BYTES = 4 * 1024 * 1024;
 const BLOCK_BYTES = 4096;
 const CHUNKS = 32;
 const WRITE_PROBABILITY = 0.05;
-const CHECKPOINT = 'checkpoints/blocks.live.bin';
+const VOLUME = 'vol-1';
 
 interface Chunk {
   readonly key: string;
@@ -24,8 +26,8 @@ export class Volume extends Application {
   readonly bucket = 'volume';
   protected readonly pauseMs = 200;
   readonly #live: Chunk[] = [];
-  /** The last acknowledged checkpoint, and those whose outcome is unknown. */
-  #checkpoints: string[] = [];
+  /** The key of the last acknowledged head, and those whose outcome is unknown. */
+  #heads: string[] = [];
   #written = 0;
   #outages = { begun: 0, ended: 0 };
 
@@ -42,7 +44,7 @@ export class Volume extends Application {
 
   protected async step(): Promise<void> {
     if (this.chance.chance(WRITE_PROBABILITY)) {
-      await this.#checkCheckpoint();
+      await this.#checkHead();
       await this.#write(this.chance.integer(0, CHUNKS - 1));
       await this.#collectGarbage();
       return;
@@ -53,7 +55,7 @@ export class Volume extends Application {
   }
 
   protected async readEverything(): Promise<void> {
-    await this.#checkCheckpoint();
+    await this.#checkHead();
     for (const chunk of this.#live) await this.#checkRange(chunk, 0, CHUNK_BYTES);
   }
 
@@ -68,27 +70,33 @@ export class Volume extends Application {
   }
 
   async #write(place: number): Promise<void> {
-    const key = `chunks/chunk.${String((this.#written += 1)).padStart(8, '0')}.bin`;
+    const key = chunkKeyOf((this.#written += 1));
     const content = verifiableBytes(CHUNK_BYTES, this.chance.bytes(SEED_BYTES));
     await this.#send(new s3.PutObjectCommand({ Bucket: this.bucket, Key: key, Body: content }));
     this.#live[place] = { key, content };
     const Body = this.#live.map((chunk) => chunk.key).join('\n');
-    this.#checkpoints.push(Body);
-    await this.#send(new s3.PutObjectCommand({ Bucket: this.bucket, Key: CHECKPOINT, Body }));
-    this.#checkpoints = [Body];
+    const Key = headKeyOf(VOLUME, this.#written);
+    this.#heads.push(Key);
+    await this.#send(new s3.PutObjectCommand({ Bucket: this.bucket, Key, Body }));
+    this.#heads = [Key];
   }
 
   async #collectGarbage(): Promise<void> {
-    const listing = new s3.ListObjectsV2Command({ Bucket: this.bucket, Prefix: 'chunks/' });
+    const listing = new s3.ListObjectsV2Command({ Bucket: this.bucket, Prefix: `${VOLUME}/` });
     const { Contents = [] } = await this.#send(listing);
     const stored = new Set<string>(Contents.map(({ Key }) => Key));
-    for (const { key } of this.#live) if (!stored.delete(key)) this.noteWrong(`the listing lacks ${key}`);
+    for (const key of [...this.#live.map((chunk) => chunk.key), ...this.#heads])
+      if (!stored.delete(key)) this.noteWrong(`the listing lacks ${key}`);
     for (const Key of stored) await this.#send(new s3.DeleteObjectCommand({ Bucket: this.bucket, Key }));
   }
 
-  async #checkCheckpoint(): Promise<void> {
-    const found = await this.#read(CHECKPOINT);
-    if (!this.#checkpoints.includes(found.toString())) this.noteWrong('the checkpoint is not the last one');
+  async #checkHead(): Promise<void> {
+    const { Contents = [] } = await this.#send(
+      new s3.ListObjectsV2Command({ Bucket: this.bucket, Prefix: `${VOLUME}/map/head.` }),
+    );
+    const newest = Contents.at(-1)?.Key;
+    if (this.#heads.includes(newest)) await this.#read(newest);
+    else this.noteWrong(`the newest head is ${newest}`);
   }
 
   async #checkRange({ key, content }: Chunk, offset: number, bytes: number): Promise<void> {

@@ -1,5 +1,6 @@
 // Held requests are served after the release, or refused, and never lost.
 
+import { PassThrough } from 'node:stream';
 import { expect, jest, test } from '@jest/globals';
 import { RequestGate } from '../../../../src/s3/gateway/request-gate.ts';
 import { TestClock } from '../../../support/test-clock.ts';
@@ -8,11 +9,14 @@ function bench() {
   const clock = new TestClock();
   const gate = new RequestGate(clock);
   const outcomes = [];
-  const send = (url, { socket = { destroyed: false }, work = Promise.resolve() } = {}) => {
-    const response = { writeHead: (status) => ({ end: () => outcomes.push(`${url} ${status}`) }) };
-    return gate.pass({ url, socket, method: 'GET', headers: {} }, response, () =>
-      work.then(() => void outcomes.push(url)),
-    );
+  const send = (
+    url,
+    { socket = { destroyed: false }, work = Promise.resolve(), method = 'GET', attempt = '' } = {},
+  ) => {
+    const req = { url, socket, method, headers: attempt ? { 'amz-sdk-request': attempt } : {} };
+    const writeHead = (status) => ({ end: () => outcomes.push(`${url} ${status}`) });
+    const response = { req, writeHead, once: () => undefined };
+    return gate.pass(req, response, () => work.then(() => void outcomes.push(url)));
   };
   return { clock, gate, outcomes, send };
 }
@@ -80,4 +84,42 @@ test('a hold ends the long polls that are running, and not those after its relea
   const running = gate.draining;
   gate.hold()();
   expect([running.aborted, gate.draining.aborted]).toEqual([true, false]);
+});
+
+const FIRST = 'attempt=1; max=3';
+const CHUNK = '/predastore/vol-1/chunks/chunk.00000001.bin';
+
+test.each([
+  ['GET', `${CHUNK}?x-id=GetObject`, FIRST, 'sent away'],
+  ['PUT', `${CHUNK}?x-id=PutObject`, FIRST, 'sent away'],
+  ['GET', '/predastore?list-type=2', FIRST, 'sent away'],
+  ['HEAD', '/predastore', 'attempt=1; max=1', 'sent away'],
+  ['GET', CHUNK, 'attempt=2; max=3', 'held'],
+  ['GET', CHUNK, 'attempt=1; max=1', 'held'],
+  ['GET', CHUNK, '', 'held'],
+  ['PUT', '/predastore/vol-1/config.json', FIRST, 'held'],
+  ['DELETE', CHUNK, FIRST, 'held'],
+  ['GET', '/predastore-logs/a', FIRST, 'held'],
+])('during a failover, %s %s with "%s" is %s', async (method, url, attempt, outcome) => {
+  const { gate, outcomes, send } = bench();
+  const release = gate.hold();
+  gate.setFailover(true);
+  const socket = new PassThrough();
+  const sent = send(url, { method, attempt, socket });
+  release();
+  await sent;
+  expect(outcomes).toEqual([outcome === 'held' ? url : `${url} 502`]);
+});
+
+test('a failover cancels the running requests that move, and its end lets them in again', async () => {
+  const { gate, outcomes, send } = bench();
+  const [moving, staying] = [new PassThrough(), new PassThrough()];
+  const work = new Promise(() => undefined);
+  void send(CHUNK, { socket: moving, work, attempt: FIRST });
+  void send(CHUNK, { socket: staying, work, attempt: 'attempt=2; max=3' });
+  gate.setFailover(true);
+  expect([moving.destroyed, staying.destroyed]).toEqual([true, false]);
+  gate.setFailover(false);
+  await send(CHUNK, { attempt: FIRST });
+  expect(outcomes).toEqual([CHUNK]);
 });
