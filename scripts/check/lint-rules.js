@@ -49,26 +49,22 @@ const noJoinedAddress = {
 const MILLISECONDS = /(^ms|Ms|MsOf|_MS|^getTime|^UTC)$/;
 
 /** The rule has no types, so it tells a number by its form and its name. */
+const NUMERIC_FORMS = {
+  Literal: ({ value }) => typeof value === 'number',
+  Identifier: ({ name }) => MILLISECONDS.test(name),
+  MemberExpression: ({ object, property }) => object.name === 'Math' || isMilliseconds(property),
+  CallExpression: ({ callee }) => isMilliseconds(callee),
+  ChainExpression: ({ expression }) => isMilliseconds(expression),
+  BinaryExpression: ({ operator, left }) => operator !== '+' || isMilliseconds(left),
+  LogicalExpression: ({ left, right }) => isMilliseconds(left) && isMilliseconds(right),
+  ConditionalExpression: ({ consequent, alternate }) =>
+    isMilliseconds(consequent) && isMilliseconds(alternate),
+  // The fields of a date.
+  SpreadElement: () => true,
+};
+
 function isMilliseconds(node) {
-  switch (node.type) {
-    case 'Literal':
-      return typeof node.value === 'number';
-    case 'Identifier':
-      return MILLISECONDS.test(node.name);
-    case 'MemberExpression':
-      return node.object.name === 'Math' || isMilliseconds(node.property);
-    case 'CallExpression':
-      return isMilliseconds(node.callee);
-    case 'BinaryExpression':
-      return node.operator !== '+' || isMilliseconds(node.left);
-    case 'ChainExpression':
-      return isMilliseconds(node.expression);
-    case 'LogicalExpression':
-      return isMilliseconds(node.left) && isMilliseconds(node.right);
-    default:
-      // The fields of a date.
-      return node.type === 'SpreadElement';
-  }
+  return NUMERIC_FORMS[node.type]?.(node) ?? false;
 }
 
 const noGuessedTime = {

@@ -37,7 +37,7 @@ const PAGE_ROWS = 500;
  */
 function versionAt(date: string, record: VersionRecord | undefined): number {
   const { version = 0, earlier } = record ?? {};
-  return earlier !== undefined && Date.parse(date) < earlier.untilMs + CLOCK_SLACK_MS
+  return earlier !== undefined && isoTimeMs(date) < earlier.untilMs + CLOCK_SLACK_MS
     ? earlier.version
     : version;
 }
