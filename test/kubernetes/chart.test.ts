@@ -160,7 +160,7 @@ scenario('the Helm chart (needs `make test-kubernetes`)', () => {
   });
 
   step('commands in a pod find its node and its key, and hand out the Service', async () => {
-    expect(await predastore(2, 'token', 'create', '--uses', '2')).toContain('predastore join -');
+    expect(await predastore(2, 'token', 'add', '--uses', '2')).toContain('predastore join -');
     expect(await predastore(0, 'token', 'list')).toContain('0 of 2 uses');
     expect(await predastore(1, 'ls', 's3://photos')).toContain('object-2');
     const user = await predastore(2, 'user', 'add', 'app', '--bucket', 'photos', '--format', 'env');

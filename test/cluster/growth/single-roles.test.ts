@@ -44,14 +44,14 @@ test('init --no-s3 opens no S3 port, and stores objects over NATS', async () => 
   expect(await acceptsConnections(first.address, 8443)).toBe(false);
   const file = join(first.directory, 'note.txt');
   await writeFile(file, 'over NATS');
-  expect(await first.predastore('mb', Bucket)).toMatchObject({ code: 0 });
+  expect(await first.predastore('bucket', 'add', Bucket)).toMatchObject({ code: 0 });
   expect(await first.predastore('put', file, `${Bucket}/old`)).toMatchObject({ code: 0 });
-  key = await first.json('key', 'create');
+  key = await first.json('key', 'add');
   await untilStatus(first, ['storage-only']);
 });
 
 test('a token needs an S3 port, and the remedy works', async () => {
-  expect((await first.predastore('token', 'create')).stderr).toContain('Set s3 = true');
+  expect((await first.predastore('token', 'add')).stderr).toContain('Set s3 = true');
   const file = join(first.configDir, 'cluster.toml');
   await first.stop();
   const text = await readFile(file, 'utf8');

@@ -111,7 +111,7 @@ test('a node whose new port is in use comes back with its previous settings', as
 }, 180_000);
 
 test('down fails beside an installed node, and says how to stop it', async () => {
-  const { code, stdout } = await machine.predastore('down', configFile);
+  const { code, stdout } = await machine.predastore('dev', 'down', configFile);
   expect({ code, stdout }).toEqual({ code: 1, stdout: expect.stringContaining('systemctl stop predastore') });
 }, 60_000);
 
@@ -139,7 +139,7 @@ test('PREDASTORE_JSON=2 prints lists and failures as objects', async () => {
 }, 60_000);
 
 test('a support bundle has every report, and no secret, key or token', async () => {
-  const created = await machine.json('key', 'create');
+  const created = await machine.json('key', 'add');
   const token = await machine.token();
   const { secretAccessKey } = machine.access;
   const key = readFileSync(join(machine.configDir, 'encryption.key'));

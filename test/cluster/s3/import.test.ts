@@ -497,9 +497,9 @@ const RULE = { ID: 'old', Status: 'Enabled', Filter: { Prefix: 'tmp/' }, Expirat
     });
     const endpoint = minio.endpoint.replace(/\d+$/, '1');
     await expect(run({ ...minio, endpoint }, Bucket)).rejects.toThrow(/cannot reach the source.*--from/);
-    expect((await cluster.predastore('quota', '--bucket', Bucket, '--objects', '1')).code).toBe(0);
+    expect((await cluster.predastore('bucket', 'quota', '--bucket', Bucket, '--objects', '1')).code).toBe(0);
     await expect(run(minio, Bucket, '--parallel', '1')).rejects.toThrow(/quota.*run the command again/);
-    await cluster.predastore('quota', '--bucket', Bucket);
+    await cluster.predastore('bucket', 'quota', Bucket, '--clear');
     expect(await run(minio, Bucket)).toMatchObject({ code: 0, Copied: 2, Unchanged: 1 });
   });
 });

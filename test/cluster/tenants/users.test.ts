@@ -349,7 +349,7 @@ test('names, deleted ids and users survive a restore from a metadata backup', as
   expect(before.accounts.map(({ name }) => name)).toEqual(['', 'acme']);
   const backups = async () => (await machine.log()).split('metadata backup finished').length;
   const count = await backups();
-  await json('copies start');
+  await json('tasks start backups');
   await until(async () => (await backups()) > count, 120_000);
   await json('account add after-the-backup');
   await machine.stop();

@@ -232,7 +232,7 @@ async function loseAllMetadata(context: Context): Promise<void> {
   const { site, shape, chance, host, clients } = context;
   if (shape.classLayouts) await copyToSecondClass(context);
   await writeBeforeBackup(context);
-  await site.insist('backups', 'start');
+  await site.insist('tasks', 'start', 'backups');
   await site.time.sleep(VIEW_LAG_MS);
   if (shape.classLayouts) {
     await copyToSecondClass(context);
@@ -324,7 +324,7 @@ const snapshotMachines: Backup = async ({ site, checks }) => {
 
 /** "Go back to a backup" of docs/guide/recovery.md. */
 const copyMetadataBackup: Backup = async ({ site, host: { machine, nodeDirectory } }) => {
-  await site.insist('backups', 'start');
+  await site.insist('tasks', 'start', 'backups');
   await site.time.sleep(VIEW_LAG_MS);
   const backups = machine.files.filesBelow(join(nodeDirectory, BACKUPS));
   const newest = backups.findLast((path) => path.endsWith('.copy'))!;
@@ -337,7 +337,7 @@ const copyMetadataBackup: Backup = async ({ site, host: { machine, nodeDirectory
 async function failEveryView(context: Context): Promise<void> {
   const { site, chance } = context;
   await writeBeforeBackup(context);
-  await site.insist('backups', 'start');
+  await site.insist('tasks', 'start', 'backups');
   await site.time.sleep(VIEW_LAG_MS);
   await writeUntilPowerCut(context);
   if (chance.chance(0.5)) loseMirrors(context);

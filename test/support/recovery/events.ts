@@ -147,7 +147,7 @@ export async function allAreRestored(site: Deployment): Promise<void> {
 /** Every stream and view is lost. A metadata backup is older than the last writes. */
 export async function allMetadataIsLost(site: Deployment, verdict): Promise<void> {
   if (site.hasSecondClass) await site.run(site.first, `predastore class apply ${SECOND_CLASS} --wait`);
-  await site.run(site.first, 'predastore copies start');
+  await site.run(site.first, 'predastore tasks start backups');
   const copies = join(site.first.nodeDir, 'metadata-copies');
   await until(async () => readdirSync(copies).some((name) => name.endsWith('.copy')), WAIT_MS);
   for (const size of [100, 200_000])

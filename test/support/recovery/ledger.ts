@@ -40,7 +40,7 @@ export class Ledger {
     await s3.send(new sdk.PutBucketVersioningCommand({ Bucket: VERSIONED, VersioningConfiguration }));
     await ledger.#uploadInParts(s3);
     await ledger.write(s3);
-    await machine.json('snapshot', 'create', '--bucket', PLAIN);
+    await machine.json('snapshot', 'add', '--bucket', PLAIN);
     for (const { at, body, storageClass } of [...ledger.#entries.values()])
       if (at.Bucket === PLAIN) ledger.note({ ...at, Bucket: `${PLAIN}-snap-1-s3alias` }, body, storageClass);
     return ledger;

@@ -225,8 +225,8 @@ function untilState(state: string): Promise<void> {
 async function useFeatures(): Promise<void> {
   featureUses += 1;
   const [name, bucket] = [`stage${featureUses}`, UPLOAD_BUCKET.slice(1)];
-  await insist('snapshot', 'create', '--bucket', bucket, '--name', name);
-  await insist('role', 'create', name, '--bucket', bucket, '--trust-key', TEST_CREDENTIALS.accessKeyId);
+  await insist('snapshot', 'add', '--bucket', bucket, '--name', name);
+  await insist('role', 'add', name, '--bucket', bucket, '--trust-key', TEST_CREDENTIALS.accessKeyId);
   for (const kind of ['snapshot', 'role']) {
     const names = new Set((await insist(kind, 'list')).match(/stage\d+/g));
     equal(names.size, featureUses, `the ${kind}s of all stages are listed`);

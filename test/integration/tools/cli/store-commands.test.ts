@@ -286,9 +286,9 @@ describe('the commands on the store', () => {
 
   test.each<[string, string, string[], RegExp]>([
     ['a missing target', 'put', ['file'], /missing BUCKET/],
-    ['an invalid bucket name', 'mb', ['NO'], /not the name of a bucket/],
+    ['an invalid bucket name', 'bucket', ['add', 'NO'], /not the name of a bucket/],
     ['an unknown option', 'ls', ['--fast'], /--fast/],
-    ['too many words', 'mb', ['one-bucket', 'two'], /too many/],
+    ['too many words', 'bucket', ['add', 'one-bucket', 'two'], /too many/],
     ['an invalid account', 'ls', ['--account', '12'], /12 digits/],
   ])('refuse %s before anything happens', async (_what, name, args, words) => {
     await expect(run(name, args)).rejects.toMatchObject({
