@@ -42,7 +42,7 @@ const TRUST = ['--trust-policy', 'agreed-text', 'no longer requires an external 
 export const SETTERS: readonly Setter[] = [
   {
     line: 'bucket quota photos',
-    show: 'bucket quota photos',
+    show: 'bucket quota photos --show',
     options: QUOTA,
     more: {
       'bucket quota photos --clear': ['--size 1025', '--objects 0'],

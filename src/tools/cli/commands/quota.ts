@@ -17,9 +17,7 @@ export function quota(input: Input<typeof BUCKET_QUOTA>): Promise<number> {
   const { flags } = input;
   const target = targetOf(input);
   requireTarget(target, 'quota');
-  // In released versions, a line with only --bucket or --account clears the quota.
-  const byDefault = (flags.bucket ?? flags.account) === undefined ? 'show' : 'clear';
-  const action = actionOf(flags, ['size', 'objects']) ?? byDefault;
+  const action = actionOf(flags, ['size', 'objects']) ?? 'show';
   const request = {
     ...target,
     ...(flags.size !== undefined && { quota_bytes: sizeIn('--size', flags.size) }),

@@ -50,8 +50,7 @@ export const BUCKET_QUOTA = {
   },
   rules: { once: ['bucket', 'account'] },
   details: `A new quota replaces the previous one, and an omitted value is unlimited. A write over it gets 403
-QuotaExceeded. With only BUCKET, the command shows the quota. With only --account, or only the --bucket NAME
-of earlier releases, it clears the quota; add --show to see it.`,
+QuotaExceeded. Without a value or --clear, the command shows the quota.`,
 } as const;
 
 export const BUCKET_RATE_LIMIT = {
