@@ -36,7 +36,7 @@ export const BULK_TESTED_IN: Readonly<Record<string, string>> = {
 };
 
 /** These only report unless they get --apply. */
-export const BULK_WITH_APPLY = ['recover', 'rebuild-metadata'];
+export const BULK_WITH_APPLY = ['recover'];
 
 /** The commands that seem to need a dry run, and why they have none. */
 export const BULK_EXEMPT: Readonly<Record<string, string>> = {

@@ -46,14 +46,14 @@ export const SETTERS: readonly Setter[] = [
     options: QUOTA,
     more: {
       'bucket quota photos --clear': ['--size 1025', '--objects 0'],
-      'quota --bucket photos': ['--size 1025', '--objects 0'],
+      'bucket quota --bucket photos --clear': ['--size 1025', '--objects 0'],
     },
   },
   {
     line: 'bucket quota --account acme',
-    show: 'bucket quota --account acme --show',
+    show: 'bucket quota --account acme',
     options: QUOTA,
-    more: { 'bucket quota --account acme': ['--size 1025', '--objects 0'] },
+    more: { 'bucket quota --account acme --clear': ['--size 1025', '--objects 0'] },
   },
   {
     line: 'bucket rate-limit photos',
@@ -294,8 +294,7 @@ export const EXEMPT: Readonly<Record<string, string>> = {
   'It starts work, or is a step of a procedure.': `tasks start, restart, class apply, replication retry,
     replication verify, node retire, node replace, node drain, node remove, node accept, node start-alone,
     disk drain, disk remove, disk replace, metadata add, metadata move, metadata remove, recover,
-    recover complete, recover abort, recover accept, recovery complete, recovery abort, recovery accept,
-    rebuild-metadata`,
+    recover complete, recover abort, recover accept, recovery complete, recovery abort, recovery accept`,
   'It replaces a placement only when it cancels a drain, with the code of node set.': 'node add',
   'It records where the machines are now, and prints each earlier address.': 'node set-addresses',
 };

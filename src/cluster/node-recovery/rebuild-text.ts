@@ -1,6 +1,5 @@
-// Describes metadata backups, and what a recovery has taken from backups and shards, for the operator.
+// Describes what a recovery has taken from backups and shards, for the operator.
 
-import type { BackupFile } from '../../objects/recovery/backup-directory.ts';
 import type { BackupRestoreReport, ReplayReport } from '../../objects/recovery/metadata-rebuild.ts';
 import type { NamedKeys } from '../../objects/recovery/name-list.ts';
 import type { KeptOriginals } from '../../objects/recovery/replaced-objects.ts';
@@ -18,7 +17,6 @@ export function shardMetadataLines(report: ShardMetadataReport): readonly string
     ...describeLists([[report.reopened, REOPENED]]),
     ...(report.copied === undefined ? [] : describeCopied(report.copied)),
     ...(report.originals === undefined ? [] : describeOriginals(report.originals)),
-    ...report.refusedCopies.map(({ path, reason }) => `Passed over: ${path}: ${reason}`),
     ...(report.replayed === undefined ? [] : describeReplayed(report.replayed)),
     `${report.copied === undefined ? 'Without a backup' : 'Of the changes after the backup'}, only uploads with content return (docs/reference/recovered-data.md).`,
     'The recovery stays provisional until you accept it. After the start, run `predastore recovery status`.',
@@ -45,7 +43,7 @@ export function describeCompletion(report: CompletionReport): string {
   ].join('\n');
 }
 
-function describeShards(report: Omit<ShardMetadataReport, 'refusedCopies'>): readonly string[] {
+function describeShards(report: ShardMetadataReport): readonly string[] {
   const { nodes, shards, buckets, objects, versions, uploads, parts } = report;
   const left: readonly (readonly [number, string])[] = [
     [report.replaced, 'writes were replaced by later ones'],
@@ -162,20 +160,4 @@ function describeSnapshots({ restored, incomplete }: BackupRestoreReport['snapsh
     `Snapshots with objects whose shards are gone: ${numbers}. Reading or listing those objects fails.`,
     'If you deleted such a snapshot after the backup, first repeat every fork and restore that you made from it, and then delete it again.',
   ];
-}
-
-/** One line: how many there are, and how old the newest is. */
-export function describeCopies(copies: readonly BackupFile[], nowMs: number): string {
-  const [newest] = copies;
-  if (newest === undefined) return 'no metadata backups';
-  const { takenMs, applied, records } = newest;
-  return `${counted(copies.length, 'metadata backup')}, the newest ${agoText(nowMs - takenMs)} old: ${counted(records, 'record')} up to change ${applied}`;
-}
-
-function agoText(ageMs: number): string {
-  const minutes = Math.max(0, Math.round(ageMs / 60_000));
-  if (minutes < 120) return counted(minutes, 'minute');
-  return minutes < 48 * 60
-    ? counted(Math.round(minutes / 60), 'hour')
-    : counted(Math.round(minutes / 1440), 'day');
 }

@@ -1,4 +1,4 @@
-// Reads and writes the file of `s3d export-records`, which carries a node's shard records to another machine.
+// Reads and writes the file in which a recovery carries a node's shard records to another machine.
 //
 // The format is gzipped JSON lines: `{ "v": 1, "node": 2 }`, then `{ "write", "index", "seal" }` for each
 // shard, then `{ "shards": <count> }`. The first line also has `"partial": true` if a disk was not read.
@@ -16,8 +16,6 @@ import { createGunzip, createGzip } from 'node:zlib';
 import { invalidConfig, messageOf } from '../../base/core/errors.ts';
 import { nodeId, parseWriteId, type NodeId } from '../../base/core/ids.ts';
 import type { FoundShard } from '../../objects/recovery/embedded-record-table.ts';
-
-export const RECORD_FILE_END = '.records.gz';
 
 export async function writeRecordFile(
   node: NodeId,
@@ -67,7 +65,7 @@ export async function readRecordFile(path: string, handlers: RecordFileHandlers)
   } catch (error) {
     throw invalidConfig(`${path} cannot be read: ${messageOf(error)}`, error);
   }
-  if (!isWhole) throw invalidConfig(`${path} was cut off: export it again`);
+  if (!isWhole) throw invalidConfig(`${path} was cut off: repeat \`predastore recover --apply\` on its node`);
 }
 
 function shardOf(node: NodeId, { write, index, seal, known }: Readonly<Record<string, unknown>>): FoundShard {

@@ -5,22 +5,18 @@
 // `applies`, it installs that view on the node that will restore the stream. Nodes on other machines
 // contribute exported files (record-file.ts).
 
-import { readdir, rename, rm } from 'node:fs/promises';
+import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isReplicationScope } from '../../auth/policy/key-scope.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import { pathExists } from '../../base/platform/if-exists.ts';
 import { latestFirst, type HistoryState } from '../../metadata/recovery/history-order.ts';
-import { errorCodeOf, invalidConfig, isPredastoreError, messageOf } from '../../base/core/errors.ts';
+import { errorCodeOf, invalidConfig, isPredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import {
-  whileClaimed,
-  whileUnused,
-  type DataDirectory,
-} from '../../storage/data-directory/data-directory.ts';
+import { whileUnused, type DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
 import type { StoreKeys } from '../../storage/data-directory/node-keys.ts';
-import { verifyBackup, type VerifiedBackup } from '../../objects/recovery/backup-loader.ts';
+import { type VerifiedBackup } from '../../objects/recovery/backup-loader.ts';
 import { rebuildMetadata, type RebuildReport } from '../../objects/recovery/metadata-rebuild.ts';
 import { BackupDirectory, type BackupFile } from '../../objects/recovery/backup-directory.ts';
 import { EmbeddedRecordTable, type FoundShard } from '../../objects/recovery/embedded-record-table.ts';
@@ -44,7 +40,7 @@ import { liveRows } from '../../storage/segments/store-inspection.ts';
 import { openLmdbTables } from '../../storage/segments/index/lmdb-tables.ts';
 import { replaces } from '../layout/cluster-layout.ts';
 import { readLayoutCopy } from '../layout/layout-copy.ts';
-import { readRecordFile, RECORD_FILE_END } from './record-file.ts';
+import { readRecordFile } from './record-file.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 
 /** A stopped node whose data directory is on this machine. */
@@ -55,18 +51,13 @@ export interface StoppedNode {
   readonly disks?: readonly StoredDisk[];
 }
 
-export interface ShardMetadataPlan {
+export interface RebuildSources {
   readonly nodes: readonly StoppedNode[];
   /** The node that is to restore the stream. */
   readonly target: StoppedNode;
   readonly keys: StoreKeys;
   readonly applies: boolean;
   readonly completesUploads: boolean;
-  /** Starts from the newest intact metadata backup. */
-  readonly fromCopies: boolean;
-}
-
-export interface RebuildSources extends Omit<ShardMetadataPlan, 'fromCopies'> {
   readonly copy: VerifiedBackup | undefined;
   /** See `RebuildPlan`. */
   readonly goesBack?: boolean;
@@ -92,28 +83,6 @@ export interface ScanReport {
 export interface ShardMetadataReport extends RebuildReport, ScanReport {
   /** Objects whose KMS secret was not found on this machine. */
   readonly keyless?: NamedKeys;
-  /** Backups that were rejected, newest first. */
-  readonly refusedCopies: readonly RefusedCopy[];
-}
-
-export interface RefusedCopy {
-  readonly path: string;
-  readonly reason: string;
-}
-
-/** Uses the backups and exported files that the operator has put into `rebuild/` of the target. */
-export function metadataFromShards(plan: ShardMetadataPlan): Promise<ShardMetadataReport> {
-  const rebuild = async (): Promise<ShardMetadataReport> => {
-    for (const node of plan.nodes) await refuseKnownView(node);
-    const { copy, refused } = plan.fromCopies ? await chooseCopy(plan) : { copy: undefined, refused: [] };
-    const report = await rebuildView({ ...plan, copy, recordFiles: await recordFilesOf(plan.target) });
-    return { ...report, refusedCopies: refused };
-  };
-  const claimFrom = (at: number): Promise<ShardMetadataReport> => {
-    const node = plan.nodes[at];
-    return node === undefined ? rebuild() : whileClaimed(node.directory, () => claimFrom(at + 1));
-  };
-  return claimFrom(0);
 }
 
 /** Makes the node restore the stream at its next start. */
@@ -204,7 +173,7 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
       await systemFiles.syncDirectory(directory.metadata);
       await markForRestoring(directory);
     }
-    return { ...gathered, ...report, keyless, refusedCopies: [] };
+    return { ...gathered, ...report, keyless };
   } finally {
     await seals.close();
     await rm(working, { recursive: true, force: true });
@@ -247,24 +216,6 @@ function intactDescription(diskPath: string): Promise<DiskDescription | undefine
     if (errorCodeOf(error) !== 'store-damaged') throw error;
     return undefined;
   });
-}
-
-/** Chooses the newest intact backup among those of the local nodes and those that the operator supplied. */
-async function chooseCopy(
-  plan: ShardMetadataPlan,
-): Promise<{ readonly copy: VerifiedBackup; readonly refused: readonly RefusedCopy[] }> {
-  const refused: RefusedCopy[] = [];
-  for (const { path } of await copiesOf([...plan.nodes, plan.target])) {
-    try {
-      return { copy: await verifyBackup(path), refused };
-    } catch (error) {
-      refused.push({ path, reason: messageOf(error) });
-    }
-  }
-  const passedOver = refused.map(({ path, reason }) => `${path}: ${reason}`).join('; ');
-  throw invalidConfig(
-    `no copy of the metadata can be used${passedOver === '' ? '' : ` (${passedOver})`}: use --from-shards instead`,
-  );
 }
 
 /** The backups that the nodes made and those that the operator put into `rebuild/`, newest first. */
@@ -316,26 +267,4 @@ export async function gather(
     await readRecordFile(file, { node: isNew, shard: add });
   }
   return { ...found, partialNodes };
-}
-
-async function recordFilesOf({ directory }: StoppedNode): Promise<readonly string[]> {
-  const brought = join(directory.path, 'rebuild');
-  const names = pathExists(brought) ? await readdir(brought) : [];
-  return names
-    .filter((name) => name.endsWith(RECORD_FILE_END))
-    .sort()
-    .map((name) => join(brought, name));
-}
-
-/** Refuses to replace a usable view, which records copies, completions and deletions that shards do not. */
-async function refuseKnownView({ id, directory }: StoppedNode): Promise<void> {
-  if (!pathExists(directory.view)) return;
-  const logger = createLogger('warn', { node: id });
-  const view = await View.open({ directory: directory.view, clock: systemClock, logger, isInspection: true });
-  const { stream, position } = view;
-  await view.close();
-  if (stream === '' && position.applied === 0) return;
-  throw invalidConfig(
-    `node ${id} has a view of the metadata, which knows more than shards and copies: restore from it (without --from-shards, --from-copies), or move ${directory.view} aside`,
-  );
 }

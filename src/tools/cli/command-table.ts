@@ -35,7 +35,7 @@ import { NODE } from './declarations/node.ts';
 import { CP, GET, LS, PUT, RM, STAT } from './declarations/objects.ts';
 import { OIDC } from './declarations/oidc.ts';
 import { COMPLETION, VERSION } from './declarations/program.ts';
-import { REBUILD_METADATA, RECOVER } from './declarations/recover.ts';
+import { RECOVER } from './declarations/recover.ts';
 import { RECOVERY } from './declarations/recovery.ts';
 import { REPLICATION, REPLICATION_SITE } from './declarations/replication.ts';
 import { ROLE, SESSION } from './declarations/role.ts';
@@ -138,10 +138,6 @@ export const COMMANDS: Readonly<Record<string, Runnable>> = {
   'recover abort': recoveryStep('abort'),
   'recover accept': recoveryStep('accept'),
   recovery: command(RECOVERY, async () => (await import('./commands/recovery.ts')).recovery),
-  'rebuild-metadata': command(
-    REBUILD_METADATA,
-    async () => (await import('./commands/rebuild-metadata.ts')).rebuildMetadata,
-  ),
   env: command(ENV, async () => (await import('./commands/local.ts')).env),
   ca: command(CA, async () => (await import('./commands/credentials.ts')).ca),
   'client-key': command(CLIENT_KEY, async () => (await import('./commands/credentials.ts')).clientKey),

@@ -26,7 +26,7 @@ const ALL_COMMANDS: Groups = {
   'Add or replace machines and disks': 'token join node disk metadata reset',
   'Control access and encryption': 'account key role session oidc kms',
   'Send data and events elsewhere': 'replication webhook',
-  'Recover from a loss': 'recover recovery lost rebuild-metadata',
+  'Recover from a loss': 'recover recovery lost',
   'Export keys and certificates': 'ca client-key keygen nats-users',
   'About this program': 'version completion',
 };

@@ -84,18 +84,6 @@ const FALLBACK_VARIABLES: Partial<Record<Flag, readonly string[]>> = {
   'tls-key': ['TLS_KEY', 'SPINIFEX_PREDASTORE_TLS_KEY'],
 };
 
-export const REBUILD_OPTIONS = {
-  '--from-copies': 'restore from a metadata backup and newer shards, if every view is lost',
-  '--from-shards': 'restore from the shards alone, if there is no backup either',
-  '--complete-uploads': 'make objects of multipart uploads whose completion is not known',
-  '--apply': 'restore at the next start, instead of only reporting',
-} as const;
-
-export const REBUILD_RULES = {
-  ignoredWithout: { 'complete-uploads': ['from-copies', 'from-shards'] },
-  overrides: { 'from-copies': ['from-shards'] },
-} as const;
-
 /** Each command works on the data directory of one node, without starting the node. */
 export const S3D_COMMANDS = {
   ready: {
@@ -123,15 +111,6 @@ export const S3D_COMMANDS = {
       '--json': 'print JSON',
     },
     rules: { once: ['disk'] },
-  },
-  'rebuild-metadata': {
-    summary: 'recover lost JetStream metadata from a stopped node; a dry run without --apply',
-    options: { ...REBUILD_OPTIONS, '--json': 'print JSON' },
-    rules: REBUILD_RULES,
-  },
-  'export-records': {
-    summary: "export a stopped node's shard records, for rebuild-metadata on another machine",
-    options: { '--json': 'print the summary, which goes to standard error, as JSON' },
   },
   segscan: {
     summary: 'show the live, dead and orphaned bytes of every segment',

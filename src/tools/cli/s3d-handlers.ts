@@ -7,7 +7,5 @@ export const S3D_HANDLERS = {
   'wait-safe-to-stop': async () => (await import('./container/safe-to-stop.ts')).waitSafeToStop,
   'rotate-key': async () => (await import('./maintenance/rotate-key.ts')).rotate,
   'rebuild-index': async () => (await import('./maintenance/segment-store.ts')).rebuild,
-  'rebuild-metadata': async () => (await import('./maintenance/rebuild-metadata.ts')).rebuildMetadata,
-  'export-records': async () => (await import('./maintenance/rebuild-metadata.ts')).exportRecords,
   segscan: async () => (await import('./maintenance/segment-store.ts')).segscan,
 } satisfies Record<keyof typeof S3D_COMMANDS, unknown>;

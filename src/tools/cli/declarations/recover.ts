@@ -1,6 +1,5 @@
-// Declares `predastore recover` and `rebuild-metadata`.
+// Declares `predastore recover`.
 
-import { REBUILD_OPTIONS, REBUILD_RULES } from '../s3d-flags.ts';
 import { ACCESS, JSON_OPTION } from '../shared-options.ts';
 
 export const RECOVER = {
@@ -33,19 +32,4 @@ only prints the plan. Stop the node, or every node if the cluster does not serve
 with --apply, and start them. It deletes nothing. If it is interrupted, repeat it. CLUSTER is the configuration
 file of the nodes (PREDASTORE_CONFIG). The subcommands are those of \`predastore recovery\`, and need running
 nodes.`,
-} as const;
-
-export const REBUILD_METADATA = {
-  args: '[CLUSTER]',
-  summary: 'recover lost JetStream metadata of a stopped cluster; a dry run without --apply',
-  options: {
-    ...REBUILD_OPTIONS,
-    '--base-path DIR': 'base directory of the data (PREDASTORE_BASE_PATH)',
-    '--encryption-key-file FILE': ACCESS.options['--encryption-key-file FILE'],
-    '--previous-encryption-key-file FILE': 'the old key, during key rotation',
-    ...JSON_OPTION,
-  },
-  rules: REBUILD_RULES,
-  details: `By default, the metadata is restored from the most recent intact view of a node. For nodes that
-\`predastore dev\` did not start, pass the same directory and keys as to \`s3d\`.`,
 } as const;

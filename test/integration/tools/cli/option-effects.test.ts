@@ -120,7 +120,7 @@ const NEEDS_STATE: Record<string, RegExp> = {
 };
 
 /** It says what the command does anyway. */
-const DEFAULTS = ['rate-limit', 'fast-reads', 'class'].map((word) => `bucket ${word} --show`);
+const DEFAULTS = ['quota', 'rate-limit', 'fast-reads', 'class'].map((word) => `bucket ${word} --show`);
 
 /** The help offers it, but the handler refuses it. */
 const REFUSED = ['rs pause --wait'];
@@ -135,7 +135,6 @@ const NOT_RUN = [
     'join',
     'reset',
     'recover',
-    'rebuild-metadata',
     'keygen',
     'client-key',
     'env',

@@ -4,10 +4,10 @@ import { createWriteStream } from 'node:fs';
 import { mkdir, readFile, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { RECORD_FILE_END, writeRecordFile } from '../../../../src/cluster/node-recovery/record-file.ts';
+import { writeRecordFile } from '../../../../src/cluster/node-recovery/record-file.ts';
 import {
   lacksDisk,
-  metadataFromShards,
+  rebuildView,
   shardsOf,
   type StoppedNode,
 } from '../../../../src/cluster/node-recovery/shard-metadata.ts';
@@ -26,11 +26,13 @@ import { MASTER_KEY, hashOf, openStore, temporaryDirectory } from '../../../supp
 const NODES = [1, 2, 3].map(nodeId);
 const BUCKET = someBucket('carried');
 let base: string;
+let recordFiles: string[];
 let first: StoppedNode;
 let second: StoppedNode;
 
 beforeEach(async () => {
   base = await temporaryDirectory();
+  recordFiles = [];
   [first, second] = [1, 2].map((id) => ({
     id: nodeId(id),
     directory: dataDirectoryOf(base, nodeId(id)),
@@ -76,9 +78,8 @@ async function fill(
 }
 
 async function exported(node: StoppedNode): Promise<string> {
-  const directory = join(first.directory.path, 'rebuild');
-  await mkdir(directory, { recursive: true });
-  const file = join(directory, `node-${node.id}${RECORD_FILE_END}`);
+  const file = join(base, `node-${node.id}.records.gz`);
+  if (!recordFiles.includes(file)) recordFiles.push(file);
   await writeRecordFile(
     node.id,
     shardsOf(node, KEYS, () => undefined),
@@ -97,25 +98,24 @@ const plan = (applies: boolean) => ({
   keys: KEYS,
   applies,
   completesUploads: false,
-  fromCopies: false,
+  copy: undefined,
+  recordFiles,
 });
 
 test('metadata that node 2 exports is restored on node 1, except for objects that were deleted everywhere', async () => {
   await fill(first, 0, ['a', 'b', 'gone'], 'gone');
   await fill(second, 1, ['a', 'b', 'gone'], 'gone');
   await exported(second);
-  const dry = await metadataFromShards(plan(false));
+  const dry = await rebuildView(plan(false));
   expect(dry).toMatchObject({ nodes: [1, 2], shards: 4, buckets: 1, objects: 2, unreadable: 0 });
   expect(await readdir(first.directory.path)).not.toContain('view');
-  await metadataFromShards(plan(true));
+  await rebuildView(plan(true));
   const view = await View.open({ directory: first.directory.view, clock: systemClock, logger: silentLogger });
   const kinds = [...view.records()].map(({ subject }) => parseSubject(subject).kind);
   expect(view.stream).toMatch(/^sealed records, /);
   await view.close();
   expect(kinds).toEqual(['bucket', 'object', 'object']);
   expect(await readdir(first.directory.path)).toContain('restore-metadata');
-  // A view that knows more is not replaced by what shards know.
-  await expect(metadataFromShards(plan(true))).rejects.toMatchObject({ code: 'invalid-config' });
 });
 
 test('a file that was cut off, or given twice, is refused: its shards would be taken for deleted', async () => {
@@ -124,10 +124,10 @@ test('a file that was cut off, or given twice, is refused: its shards would be t
   const file = await exported(second);
   const whole = await readFile(file);
   await writeFile(file, whole.subarray(0, whole.length - 12));
-  await expect(metadataFromShards(plan(false))).rejects.toMatchObject({ code: 'invalid-config' });
+  await expect(rebuildView(plan(false))).rejects.toMatchObject({ code: 'invalid-config' });
   await writeFile(file, whole);
-  await writeFile(file.replace('node-2', 'again'), whole);
-  await expect(metadataFromShards(plan(false))).rejects.toThrow('which was read already');
+  recordFiles.push(file);
+  await expect(rebuildView(plan(false))).rejects.toThrow('which was read already');
 });
 
 test('shards on a disk that is not mounted do not count as deleted', async () => {
@@ -138,10 +138,10 @@ test('shards on a disk that is not mounted do not count as deleted', async () =>
   await fill(third, 2, [], '');
   await exported(third);
   const both = { ...plan(false), nodes: [first, second] };
-  expect(await metadataFromShards(both)).toMatchObject({ partialNodes: [], objects: 1, unreadable: 1 });
+  expect(await rebuildView(both)).toMatchObject({ partialNodes: [], objects: 1, unreadable: 1 });
   const disks = [newEntry(1, undefined), newEntry(2, join(base, 'unmounted'))];
   await writeDiskList(second.directory, { node: 2, nextId: 3, disks });
-  expect(await metadataFromShards(both)).toMatchObject({ partialNodes: [2], objects: 2, unreadable: 0 });
+  expect(await rebuildView(both)).toMatchObject({ partialNodes: [2], objects: 2, unreadable: 0 });
   await exported(second);
-  expect(await metadataFromShards(plan(false))).toMatchObject({ partialNodes: [2], objects: 2 });
+  expect(await rebuildView(plan(false))).toMatchObject({ partialNodes: [2], objects: 2 });
 });
