@@ -13,6 +13,9 @@ import { loadSources } from '../contracts/sources.ts';
 
 /** Release 0.9.0. Its subjects and messages must stay compatible. */
 const PROMISED = 'a289062';
+/** What that release already called obsolete, and neither sent nor read. The changelog lists it as removed. */
+const REMOVED =
+  /^(accept|body|grant|send)-header\.v1\S* \$(: (local|quic|token) was removed|\.kind: enum local is no longer allowed)$/;
 const FOLDERS = ['schemas', 'subjects'];
 const CANDIDATES = ['origin/main', 'main', 'HEAD~1'];
 
@@ -60,7 +63,7 @@ async function compare(publishedFolder: string): Promise<string[]> {
     const now = current.get(id);
     const direction = id.includes('.request.') ? 'request' : 'reply';
     const found = now === undefined ? ['was removed'] : incompatibilities(schema, now, direction);
-    return found.map((problem) => `${id} ${problem}`);
+    return found.map((problem) => `${id} ${problem}`).filter((line) => !REMOVED.test(line));
   });
   return [...problems, ...brokenPromises(before.operations, after.operations)];
 }

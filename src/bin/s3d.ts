@@ -16,7 +16,6 @@ import { S3D_HANDLERS } from '../tools/cli/s3d-handlers.ts';
 import { errorCodeOf, isDeviceError, isResourceError, messageOf } from '../base/core/errors.ts';
 import { isJournal, isSystemdService, withPriority } from '../base/platform/journal.ts';
 import { LogOutput } from '../base/platform/log-output.ts';
-import { replaceEarlierFlags } from '../base/platform/process-flags.ts';
 import { releaseText, RUNNING_RELEASE } from '../base/platform/version.ts';
 import { mayPass } from '../base/core/passing-condition.ts';
 import { exitProcess, isNotRead, runAsCommand, runsAsCommand } from '../base/platform/exit.ts';
@@ -45,7 +44,6 @@ function printWarnings(warnings: readonly string[]): void {
 }
 
 async function main(line: readonly string[]): Promise<number> {
-  replaceEarlierFlags();
   const parsed = await commandLineOf(line);
   const { args } = parsed;
   const [name, command] = Object.entries(S3D_COMMANDS).find(([word]) => word === args[0]) ?? [];

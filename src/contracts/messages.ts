@@ -65,20 +65,8 @@ export const acceptHeader = message(
       'The caller answers messages with `S3-Stream: confirm`, by which the node paces inline bodies.',
     ).optional(),
     checksum: flag('The node sends the CRC32C of a raw or streamed body. Release 0.8.0 does not.').optional(),
-    local: text(64, 'Obsolete and ignored.').optional(),
-    quic: text(64, 'Obsolete and ignored.', '^[0-9a-f]{64}$').optional(),
   },
 );
-
-/** Earlier releases could offer a direct transfer over QUIC. Their headers must stay valid. */
-const obsoleteTicket = object(
-  {
-    address: text(300, '`host:port` (UDP) of the node.'),
-    peer: text(64, 'The ed25519 public key of the node, in hex.', '^[0-9a-f]{64}$'),
-    ticket: text(43, '32 bytes in base64url.', '^[A-Za-z0-9_-]{43}$'),
-  },
-  'Obsolete: only earlier releases send it, and callers may ignore it.',
-).optional();
 
 export const bodyHeader = message(
   'body-header.v1',
@@ -87,8 +75,8 @@ export const bodyHeader = message(
   {
     v: integer([1, 1], 'Version of the envelope.'),
     kind: oneOf(
-      ['inline', 'stream', 'local'],
-      '`inline`: the payload is the body and the result is in `S3-Result`. `stream`: fetch it. `local`: obsolete.',
+      ['inline', 'stream'],
+      '`inline`: the payload is the body and the result is in `S3-Result`. `stream`: fetch it.',
     ),
     length: integer(Number.MAX_SAFE_INTEGER, 'Bytes of the body.'),
     ack: text(512, '`stream`: base subject of the node.').optional(),
@@ -100,8 +88,6 @@ export const bodyHeader = message(
       '`stream`: algorithms of the digests that will be claimed at the end.',
     ).optional(),
     claims,
-    token: text(64, '`local`: obsolete.').optional(),
-    quic: obsoleteTicket,
   },
 );
 
@@ -134,7 +120,6 @@ export const grantHeader = message(
     to: text(512, 'Data subject of the node.'),
     chunk: integer([1024, 1_048_576], 'Maximum bytes per chunk.'),
     window: integer([1, 64], 'Maximum unacknowledged chunks.'),
-    quic: obsoleteTicket,
   },
 );
 
@@ -230,13 +215,9 @@ export const sendHeader = message(
   'Header `S3-Send` of a request on `s3.*`, as JSON: how a body or large document is sent.',
   {
     v: integer([1, 1], 'Version of the envelope.'),
-    kind: oneOf(
-      ['raw', 'stream', 'local'],
-      '`raw`: the payload is the body. `stream`: it comes after a grant. `local`: obsolete.',
-    ),
+    kind: oneOf(['raw', 'stream'], '`raw`: the payload is the body. `stream`: it comes after a grant.'),
     length: integer(Number.MAX_SAFE_INTEGER, '`stream`: bytes of the body.').optional(),
     ack: text(512, '`stream`: base subject of the sender; the node answers below it.').optional(),
-    token: text(64, '`local`: obsolete.').optional(),
     document: flag('The body is the request document itself, too large for a message.').optional(),
     announced: list(
       DIGEST_ALGORITHMS.length,

@@ -36,8 +36,6 @@ export function processFlagsFor(environment: NodeJS.ProcessEnv): readonly string
   return NODE_PROCESS_FLAGS.filter((flag) => !isSized || flag !== YOUNG_GENERATION_FLAG);
 }
 
-/** The only flag that the launchers of earlier releases pass. */
-const EARLIER_FLAG = '--initial-old-space-size=256';
 /**
  * Short buffers are slices of a shared one, which each of them keeps alive. The limits of the caches assume
  * this size, and the latest releases of Node.js 24 use 64 KiB.
@@ -54,17 +52,6 @@ export const restartProgram =
   execve &&
   ((flags: readonly string[], environment: NodeJS.ProcessEnv): never =>
     execve(process.execPath, [process.execPath, ...flags, ...process.argv.slice(1)], environment));
-
-/**
- * An earlier release that restarts into this one passes its own flags on. The call then does not return,
- * because the program starts again with the right ones. Call it before anything changes the environment.
- */
-export function replaceEarlierFlags(): void {
-  const { execArgv } = process;
-  const flags = processFlagsFor(process.env);
-  if (execArgv[0] === EARLIER_FLAG && !flags.every((flag) => execArgv.includes(flag)))
-    restartProgram?.([...flags, ...execArgv.slice(1)], process.env);
-}
 
 /** Call this before the node starts. */
 export function applyProcessSettings(): void {

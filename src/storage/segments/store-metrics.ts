@@ -31,8 +31,6 @@ export function storeMetrics(metrics: Metrics): StoreMetrics {
 }
 
 function register(metrics: Metrics): StoreMetrics {
-  // The seal workers no longer exist, but dashboards still query this metric.
-  metrics.counter('predastore_segments_lost_seal_workers_total', 'Always 0; kept for existing dashboards');
   return {
     writtenBytes: metrics.counter('predastore_segments_written_bytes_total', 'Bytes of committed shards'),
     corruptReads: metrics.counter(

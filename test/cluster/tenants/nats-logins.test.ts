@@ -111,7 +111,7 @@ async function createNotifiedBucket(store, Bucket) {
 }
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1, config: '[quic_tickets]' });
+  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1 });
   alice = await createKey(ALICE);
   bob = await createKey(BOB);
   alice.store = await storeOf(alice);
@@ -126,17 +126,13 @@ afterAll(async () => {
 });
 
 describe('a login', () => {
-  test.each([false, true])(
-    'streams bodies in both directions (with the obsolete option quic: %s)',
-    async (quic) => {
-      const store = await storeOf(alice, { quic });
-      const Body = randomBytes(5 * 1024 * 1024);
-      await store.putObject({ Bucket: 'alice', Key: 'large', Body });
-      const read = await store.getObject({ Bucket: 'alice', Key: 'large' });
-      expect((await buffer(read.Body)).equals(Body)).toBe(true);
-      expect(await cluster.probe(1, '/-/metrics')).toMatch(/^predastore_tickets_total(\{.*\})? 0$/m);
-    },
-  );
+  test('streams bodies in both directions', async () => {
+    const store = await storeOf(alice);
+    const Body = randomBytes(5 * 1024 * 1024);
+    await store.putObject({ Bucket: 'alice', Key: 'large', Body });
+    const read = await store.getObject({ Bucket: 'alice', Key: 'large' });
+    expect((await buffer(read.Body)).equals(Body)).toBe(true);
+  });
 
   test('follows the change feed', async () => {
     const { Position } = await alice.store.watch({ Bucket: 'alice' });

@@ -134,11 +134,8 @@ function decodeSent(msg: Msg, headers: HeaderMap, header: string, takesBody: boo
         parameters: params === undefined ? parsePayload(msg.data) : parseDocument(params),
         body: streamBody(msg, send, announced),
       };
-    case 'local':
-      // Earlier versions passed bodies by token within one process. No token is valid any more.
-      throw new S3Error('ServiceUnavailable', 'The body of the request is no longer there.');
     default:
-      throw validationError(`${HEADER.send} must be of kind raw, stream or local`);
+      throw validationError(`${HEADER.send} must be of kind raw or stream`);
   }
 }
 

@@ -2,9 +2,7 @@
 // counts and sizes, and hold on every supported release of Node.js.
 
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { NODE_PROCESS_FLAGS } from '../../../../src/base/platform/process-flags.ts';
 
@@ -12,15 +10,14 @@ const MIB = 1024 * 1024;
 const PRELUDE = `
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises';
-import { applyProcessSettings, optimizeEarly, replaceEarlierFlags } from ${JSON.stringify(resolve('dist/src/base/platform/process-flags.js'))};
-replaceEarlierFlags();
+import { applyProcessSettings, optimizeEarly } from ${JSON.stringify(resolve('dist/src/base/platform/process-flags.js'))};
 applyProcessSettings();
 const report = (value) => console.log('result ' + JSON.stringify(value));
 `;
 
-function run(program, flags: readonly string[] = NODE_PROCESS_FLAGS, env = process.env) {
+function run(program, flags: readonly string[] = NODE_PROCESS_FLAGS) {
   const args = [...flags, '--trace-gc', '--input-type=module', '--eval', PRELUDE + program];
-  const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8', env });
+  const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
   expect(stderr).toBe('');
   const count = (pattern) => stdout.match(pattern)?.length ?? 0;
   return {
@@ -88,63 +85,6 @@ test('a short buffer keeps at most 8 KiB alive', () => {
       report(%ActiveTierIsMaglev(sumOf));`;
     const flags = [...NODE_PROCESS_FLAGS, '--allow-natives-syntax', '--no-concurrent-recompilation'];
     expect(run(program, flags).result).toBe(true);
-  },
-  60_000,
-);
-
-const testWithExecve = 'execve' in process ? test : test.skip;
-
-testWithExecve(
-  'a process with the flags of an earlier release starts again with those of this one',
-  () => {
-    const { result } = run('report(process.execArgv);', ['--initial-old-space-size=256', '--no-warnings']);
-    expect(result.slice(0, NODE_PROCESS_FLAGS.length + 1)).toEqual([...NODE_PROCESS_FLAGS, '--no-warnings']);
-  },
-  60_000,
-);
-
-testWithExecve(
-  'that start keeps the size of the young generation that NODE_OPTIONS sets',
-  () => {
-    const env = { ...process.env, NODE_OPTIONS: '--max-semi-space-size=64' };
-    const { result } = run(
-      'report(process.execArgv);',
-      ['--initial-old-space-size=256', '--no-warnings'],
-      env,
-    );
-    expect(result).toContain('--no-memory-reducer');
-    expect(result.join(' ')).not.toContain('semi-space');
-  },
-  60_000,
-);
-
-testWithExecve(
-  's3d starts again before its setup removes variables from the environment',
-  () => {
-    const volume = mkdtempSync(join(tmpdir(), 'predastore-restart-'));
-    const probe = `if (process.execArgv.includes('--no-memory-reducer')) {
-      console.log(process.env.PREDASTORE_BUCKETS);
-      process.exit();
-    }`;
-    const flags = [
-      '--initial-old-space-size=256',
-      '--import',
-      `data:text/javascript,${encodeURIComponent(probe)}`,
-    ];
-    const command = [resolve('dist/src/bin/s3d.cjs'), '--auto-setup', '--base-path', volume];
-    const env = {
-      ...process.env,
-      PREDASTORE_ACCESS_KEY_ID: 'FIRSTKEY1234',
-      PREDASTORE_SECRET_ACCESS_KEY: 'the first secret',
-      PREDASTORE_BUCKETS: 'photos',
-    };
-    const { stdout } = spawnSync(process.execPath, [...flags, ...command], {
-      env,
-      encoding: 'utf8',
-      timeout: 50_000,
-    });
-    rmSync(volume, { recursive: true });
-    expect(stdout).toBe('photos\n');
   },
   60_000,
 );

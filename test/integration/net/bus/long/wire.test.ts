@@ -289,12 +289,6 @@ describe('the envelope', () => {
     expect(document['Message']).toMatch(/too long/);
   });
 
-  test('a bogus token of a local body is unavailable, not a crash', async () => {
-    const send = '{"v":1,"kind":"local","token":"00112233445566778899aabbccddeeff"}';
-    const { document } = await call(nc, 's3.putobject', { Bucket: 'b', Key: 'k' }, { 'S3-Send': send });
-    expect(document['Code']).toBe('ServiceUnavailable');
-  });
-
   test.each([
     ['an object', { Body: {} }, 'ValidationError', /base64/],
     ['no base64', { Body: 'a*==' }, 'ValidationError', /base64/],
