@@ -32,7 +32,6 @@ import type { Disclosures } from './log/disclosures.ts';
 import { MetadataPace, type PaceSources } from './log/pace/metadata-pace.ts';
 import type { PeerProof } from './log/peer-proof.ts';
 import type { ReplicaWatch } from './log/replica-watch.ts';
-import { VERSION_5 } from '../contracts/cluster-version.ts';
 import { StreamMessages } from './log/stream-messages.ts';
 import { VersionKeeper } from './tables/version-keeper.ts';
 import { ViewFollower, type FollowerParts } from './recovery/view-follower.ts';
@@ -345,11 +344,11 @@ export class StreamMetadata {
       await clock.sleep(REPLACEMENT_LOOK_MS, signal);
   }
 
-  /** The field `at` of an embedded record that is written now; undefined before cluster version 5. */
+  /** The field `at` of an embedded record that is written now; undefined if the stream has no date. */
   get writePosition(): readonly [streamMs: number, position: number] | undefined {
     const { view, feed } = this.#parts;
     const streamMs = isoTimeMs(view.stream);
-    if (this.members.clusterVersion < VERSION_5 || Number.isNaN(streamMs)) return undefined;
+    if ( Number.isNaN(streamMs)) return undefined;
     return [streamMs, feed.position];
   }
 

@@ -9,7 +9,7 @@
 //   discard   none, because the data is gone     no                      no
 //
 // A delete marker shows its cause in fields that every release writes and keeps, so the rule also holds for
-// old markers and before an upgrade is finalized. docs/internals/metadata-formats.md specifies them.
+// old markers. docs/internals/metadata-formats.md specifies them.
 
 import { hash } from 'node:crypto';
 import type { BucketRecord, ObjectRecord } from '../contracts/records.ts';

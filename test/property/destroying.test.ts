@@ -72,9 +72,9 @@ async function attempt(bench, chance, Key, hasLock) {
 
 async function runHistory(seed) {
   const chance = new SeededChance(seed);
-  const [hasLock, clusterVersion] = [chance.chance(0.5), chance.pick([0, 4, 5, 6])];
-  const bench = await new DestroyingBench().start({ hasLock, clusterVersion });
-  const rulesAt = clusterVersion >= 4 ? chance.pick([0, STEPS / 2]) : 0;
+  const hasLock = chance.chance(0.5);
+  const bench = await new DestroyingBench().start({ hasLock });
+  const rulesAt = chance.pick([0, STEPS / 2]);
   const observer = new Observer();
   for (let step = 0; step < STEPS; step += 1) {
     if (step === rulesAt) await bench.setRules();
@@ -142,26 +142,6 @@ describe('a backdated version', () => {
     const ReplicaArrived = versionHeadersOf(record, first.bucket)['x-predastore-replica-arrived'];
     expect(await leftAfterScan(second, 'site', { ReplicaArrived })).toBe(2);
   });
-
-  test.each([
-    ['the bucket has rules', (bench) => bench.setRules()],
-    ['it replaces a version', (bench) => bench.as('owner')('PutObject', { Key: 'k', body: 'old' })],
-  ])('is dated at its arrival while release 0.4.0 may run, if %s', async (_, prepare) => {
-    const bench = await new DestroyingBench().start({ clusterVersion: 4 });
-    await prepare(bench);
-    bench.clock.skip(DAY_MS);
-    await bench.as('wildcard')('PutObject', { Key: 'k', body: 'x', ...bench.dated(0, 100) });
-    const [{ record }] = await bench.versions();
-    expect([Date.parse(record.modified), record.arrived]).toEqual([bench.clock.nowMs(), undefined]);
-  });
-
-  test('gets no new field before the upgrade is finalized, and keeps its time in a bucket without rules', async () => {
-    const bench = await new DestroyingBench().start({ clusterVersion: 0 });
-    const dated = bench.dated(100, 100);
-    await bench.as('wildcard')('PutObject', { Key: 'k', body: 'x', ...dated });
-    const [{ record }] = await bench.versions();
-    expect([record.modified, record.arrived]).toEqual([dated.ReplicaModified, undefined]);
-  });
 });
 
 describe.each([
@@ -184,12 +164,6 @@ describe.each([
     bench.clock.skip((PERIOD_DAYS.noncurrent + 1) * DAY_MS);
     await bench.scan();
     expect(await bench.versions()).toHaveLength(1);
-  });
-
-  test.each([0, 4])('is dated at its end in a cluster of version %i', async (clusterVersion) => {
-    const bench = await afterSlowWrite({ clusterVersion });
-    const [{ record }] = await bench.versions();
-    expect([Date.parse(record.modified), record.arrived]).toEqual([bench.clock.nowMs(), undefined]);
   });
 
   test('gets the full default retention', async () => {

@@ -97,7 +97,7 @@ async function authorizeRename({ objects }, { bucket, source, permit }) {
   const found = await objects.head({ bucket, key: source.key, conditions: {} });
   if (found.kind !== 'found') return { kind: 'no-such-key' };
   await permit(found.record);
-  return { kind: 'not-finalized' };
+  return { kind: 'conflict' };
 }
 
 /** The handlers that a node and its features add to the S3 service. Other admin operations are refused. */

@@ -8,13 +8,13 @@ import { HOLD_DAYS, HOLD_STATES } from '../snapshot-holds.ts';
 import { BUCKET_CHANGE_ERRORS, continuationToken } from './shared.ts';
 
 const COUNT = Number.MAX_SAFE_INTEGER;
-const HOLDS = `From cluster version 6 on, each call holds the snapshot against its schedule for ${HOLD_DAYS} days.`;
+const HOLDS = `Each call holds the snapshot against its schedule for ${HOLD_DAYS} days.`;
 
 const snapshot = text([1, 63], 'The number or the name of the snapshot.').query('snapshot');
 const snapshotNumber = integer([1, COUNT], 'The number of the snapshot.');
 const hold = oneOf(
   HOLD_STATES,
-  '`not-needed`: no schedule took the snapshot. `ends-early`: holds have delayed its deletion almost as long as they may. `not-finalized`: it is not held, because the cluster version is below 6. Absent: the release of the node holds no snapshots.',
+  '`not-needed`: no schedule took the snapshot. `ends-early`: holds have delayed its deletion almost as long as they may. `not-finalized`: it is not held, because a node of 0.9.0 has answered below cluster version 6.',
 ).optional();
 const paging = {
   MaxKeys: integer(

@@ -52,7 +52,7 @@ export interface AppendInput extends Pick<
 }
 
 interface Refusal {
-  readonly kind: 'not-finalized' | 'versioned' | 'wrong-offset' | 'too-many-parts';
+  readonly kind: 'versioned' | 'wrong-offset' | 'too-many-parts';
 }
 
 export type AppendOutcome = PutOutcome | Refusal;
@@ -79,7 +79,6 @@ interface Stored extends Work {
 /** An absent key is `no-such-key` at every offset, and the body is then unread. */
 export async function appendToObject(context: ObjectContext, request: AppendInput): Promise<AppendOutcome> {
   const { metadata } = context;
-  if (!metadata.members.isFinalized) return { kind: 'not-finalized' };
   const first = await findTarget(context, request, undefined);
   if ('kind' in first) return first;
   return withRoomForObject(context, request, first.record.size + request.body.lengthBytes, (reservation) =>

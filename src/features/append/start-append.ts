@@ -105,9 +105,5 @@ async function create(
 function errorOf(kind: Exclude<AppendOutcome['kind'], 'stored'>, request: Request): S3Error {
   if (kind === 'wrong-offset') return new S3Error('InvalidWriteOffset');
   if (kind === 'too-many-parts') return new S3Error('TooManyParts');
-  if (kind === 'not-finalized')
-    return invalidRequest(
-      'Appending needs a finalized upgrade. Ask the operator to run "predastore upgrade finalize".',
-    );
   return kind === 'versioned' ? appendInVersionedBucket() : commitErrorOf(kind, request);
 }

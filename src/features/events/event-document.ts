@@ -19,7 +19,7 @@ export interface ObjectChange {
   /** Absent: the object was removed. */
   readonly record?: ObjectRecord;
   readonly note?: EventNote;
-  /** Absent if the commit does not have it, as before the upgrade is finalized. */
+  /** Absent if the commit does not have it, as below cluster version 4. */
   readonly caller?: EventCaller | undefined;
   /** The sequence in the metadata stream. */
   readonly sequence: number;

@@ -45,7 +45,7 @@ export type RenameOutcome =
   | { readonly kind: 'precondition-failed'; readonly of: 'source' | 'destination' }
   | { readonly kind: 'name-taken' }
   | { readonly kind: 'ambiguous'; readonly otherKey: string }
-  | { readonly kind: 'no-such-key' | 'no-such-bucket' | 'versioned' | 'not-finalized' | 'conflict' };
+  | { readonly kind: 'no-such-key' | 'no-such-bucket' | 'versioned' | 'conflict' };
 
 type Attempt = RenameOutcome | { readonly kind: 'raced' };
 
@@ -57,8 +57,6 @@ interface Decision {
 }
 
 export async function renameObject(context: ObjectContext, request: RenameRequest): Promise<RenameOutcome> {
-  // A node of an earlier release could show one half of the rename.
-  if (!context.metadata.members.isFinalized) return { kind: 'not-finalized' };
   return retryCommit<RenameOutcome>(context, request.conditions, () => tryToRename(context, request));
 }
 

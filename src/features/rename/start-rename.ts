@@ -123,10 +123,6 @@ function errorOf(
       return noSuchBucket(request.Bucket);
     case 'versioned':
       return refusedFor(VERSIONED_BUCKET, VERSIONED);
-    case 'not-finalized':
-      return invalidRequest(
-        'Renaming needs a finalized upgrade. Ask the operator to run "predastore upgrade finalize".',
-      );
     case 'conflict':
       return new S3Error('ConditionalRequestConflict');
   }

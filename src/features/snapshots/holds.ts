@@ -5,7 +5,6 @@
 //      the hold, or the call fails before it has changed anything.
 //   2. Every call renews the hold and none releases it, because other restores may share it.
 //   3. Only schedules honour a hold. It never refuses a request to delete the snapshot.
-//   4. No snapshot gets a hold below cluster version 6, and the call then reports that.
 
 import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
 import { isoTimeMs } from '../../base/core/time-text.ts';
@@ -28,9 +27,8 @@ const RENEWAL_MS = 60_000;
 
 /** Call it after authorization and before the first change. `snapshot` must have passed a barrier. */
 export async function holdSnapshot(parts: SnapshotService, snapshot: SnapshotRecord): Promise<HoldState> {
-  const { catalog, mayHold } = parts.snapshots;
+  const { catalog } = parts.snapshots;
   if (snapshot.schedule === undefined) return 'not-needed';
-  if (!mayHold()) return 'not-finalized';
   const neededMs = Math.ceil(parts.time.latestMs()) + HOLD_MS;
   const renewed = (record: SnapshotRecord): SnapshotRecord => {
     const { untilMs = 0 } = record.hold ?? {};

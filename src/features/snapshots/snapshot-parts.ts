@@ -13,8 +13,6 @@ export interface SnapshotParts {
   readonly schedules: ScheduleTable;
   /** Why no snapshot can be taken yet, with the remedy; undefined if one can. */
   readonly historyProblem: () => string | undefined;
-  /** Whether the cluster version lets a node store a hold. */
-  readonly mayHold: () => boolean;
   /** The buckets of all accounts in name order, with every change acknowledged before the call. */
   readonly allBuckets: () => Promise<readonly BucketRecord[]>;
   /** From the local view. A new bucket of the same name is another bucket. */

@@ -1,7 +1,6 @@
 // Starts the snapshots of a node: their operations, including restores and forks, and their schedules.
 // Copy-on-write is in metadata/view/. S3 reads of a snapshot are in s3/service/snapshot-reads/.
 
-import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import { sourceIn } from '../../objects/buckets/snapshot-buckets.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
@@ -38,7 +37,6 @@ export function snapshotParts(metadata: MetadataPlane): SnapshotParts {
     catalog: metadata.snapshots,
     schedules: scheduleTable(metadata),
     historyProblem: () => metadata.history.problem(),
-    mayHold: () => metadata.members.clusterVersion >= VERSION_6,
     allBuckets: async () => (await metadata.buckets.list()).map(({ record }) => record),
     sourceOf: (covered) => sourceIn(metadata, covered),
     exists: (covered) => sourceIn(metadata, covered).deleted === undefined,

@@ -21,7 +21,7 @@ export async function removeKeepingPolicy(
   { id, settings: { policy, ownership } = {} }: BucketRecord,
   removal: Commit,
 ): ReturnType<TableParts['log']['commit']> {
-  if (!view.decoded.isFinalized || !isCovered(view, id)) return log.commit(removal);
+  if (!isCovered(view, id)) return log.commit(removal);
   const record = Buffer.from(JSON.stringify({ v: 1, policy, ownership }));
   const note = { subject: lastPolicySubject(id), record, expected: 'any' } as const;
   const outcome = await log.commitAll([note, removal]);

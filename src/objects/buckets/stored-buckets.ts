@@ -6,8 +6,6 @@
 import { assert, present } from '../../base/core/assert.ts';
 import { whenResolved } from '../../base/core/maybe-promise.ts';
 import { invalidConfig, PredastoreError } from '../../base/core/errors.ts';
-import { VERSION_5 } from '../../contracts/cluster-version.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
 import {
   BUCKET_SETTINGS_BYTES_MAX,
   BUCKETS_PER_ACCOUNT_MAX,
@@ -62,8 +60,6 @@ function initialSettings(
   { metadata: { members } }: BucketContext,
   { settings }: CreateBucketRequest,
 ): BucketRecord['settings'] {
-  if (settings?.abortsUploads !== undefined && members.clusterVersion < VERSION_5)
-    throw new S3Error('ValidationError', 'AbortAbandonedUploads needs "predastore upgrade finalize" first');
   return members.cluster?.record.abortsUploads === true ? { ...settings, abortsUploads: true } : settings;
 }
 

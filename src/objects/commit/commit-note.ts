@@ -12,8 +12,8 @@ export interface Requested {
 }
 
 /**
- * The caller is stored only for a bucket with notifications, and after the upgrade is finalized. The view
- * decides, because a small PUT reads its bucket before its barrier.
+ * The caller is stored only for a bucket with notifications. The view decides, because a small PUT reads its
+ * bucket before its barrier.
  */
 export function withCaller(
   { metadata }: ObjectContext,
@@ -22,5 +22,5 @@ export function withCaller(
 ): EventNote | undefined {
   if (caller === undefined) return note;
   const isNotified = metadata.viewedBucket(bucket.name)?.record.settings?.notification !== undefined;
-  return isNotified && metadata.members.isFinalized ? { caller, ...note } : note;
+  return isNotified ? { caller, ...note } : note;
 }

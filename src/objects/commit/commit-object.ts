@@ -13,7 +13,7 @@
 import { assert } from '../../base/core/assert.ts';
 import type { Expectation, Versioned, ViewCondition } from '../../metadata/records/commits.ts';
 import type { ObjectAddress } from '../../metadata/tables/object-table.ts';
-import { withArrivalAfter } from './arrival.ts';
+import { withStorableArrival } from './arrival.ts';
 import { bucketSurvivedCommit, bucketUnchanged, enforceVersioning } from './bucket-condition.ts';
 import { withCaller, type Requested } from './commit-note.ts';
 import { evaluateWriteConditions, unconditional, type WriteVerdict } from '../conditions.ts';
@@ -154,7 +154,7 @@ async function commitVersion(
   const address = addressOf(target);
   await enforceVersioning(metadata, target.bucket);
   const current = basis.expected === 'any' ? await metadata.objects.get(address) : basis.current;
-  const record = withArrivalAfter(context, proposed, current);
+  const record = withStorableArrival(proposed);
   const placed = hasGivenId(target, record)
     ? await placeReplica(context, address, replicated(context, target, record), current)
     : undefined;

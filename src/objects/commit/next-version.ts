@@ -84,8 +84,7 @@ export function replicaOf(
   { bucket, replica }: Write,
 ): (Omit<Replica, 'isImported'> & { readonly replication?: 'REPLICA' }) | undefined {
   if (replica === undefined) return undefined;
-  const hasRules = (viewed(context, bucket) ?? bucket).settings?.lifecycle !== undefined;
-  const { isImported, ...fields } = withStorableArrival(context, replica, hasRules);
+  const { isImported, ...fields } = withStorableArrival(replica);
   if (fields.versionId === undefined) return { ...firstVersion(context, bucket), ...fields };
   if (versioningOf(context, bucket) === undefined) return undefined;
   return isImported === true ? fields : { ...fields, replication: 'REPLICA' };

@@ -13,7 +13,6 @@ import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { isFutureStamp } from '../../base/core/time-stamps.ts';
-import { VERSION_5 } from '../../contracts/cluster-version.ts';
 import type { HistoryState } from '../../metadata/recovery/history-order.ts';
 import type { DeletionGate } from '../deletion-gate.ts';
 import { BackupDirectory, isIncluded, type BackupFile } from '../recovery/backup-directory.ts';
@@ -233,9 +232,7 @@ export class MetadataBackups {
   }
 
   async #supersededBy(current: HistoryState): Promise<readonly string[]> {
-    const { members, lineage } = this.#sources.metadata;
-    if (members.clusterVersion < VERSION_5) return [];
-    const { continues } = lineage;
+    const { continues } = this.#sources.metadata.lineage;
     return this.#backupDirectory.supersededBy({
       ...current,
       supersedes: continues === undefined ? [] : [continues],

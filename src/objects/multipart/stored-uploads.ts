@@ -22,7 +22,6 @@ import { isoTimeMs } from '../../base/core/time-text.ts';
 import { newKeyRecord } from '../customer-key.ts';
 import { bucketSurvivedCommit } from '../commit/bucket-condition.ts';
 import { commitUploadWithinQuota } from '../commit/within-quota.ts';
-import { VERSION_5, VERSION_6 } from '../../contracts/cluster-version.ts';
 import type { UploadRecord } from '../../contracts/records.ts';
 import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
 
@@ -67,9 +66,9 @@ async function createUpload(
     headers,
     meta,
     account,
-    ...(initiator === undefined || !context.metadata.members.isFinalized ? {} : { initiator }),
-    ...(initiatorId && context.metadata.members.clusterVersion >= VERSION_5 && { initiatorId }),
-    ...(replicaModified && context.metadata.members.clusterVersion >= VERSION_6 && { replicaModified }),
+    ...(initiator === undefined ? {} : { initiator }),
+    ...(initiatorId && { initiatorId }),
+    ...(replicaModified && { replicaModified }),
     ...request.properties,
     ...(request.customerKey && { customerKey: newKeyRecord(random, request.customerKey) }),
     ...(checksum === undefined ? {} : { checksum }),

@@ -27,7 +27,6 @@ import { PredastoreError } from '../../base/core/errors.ts';
 import { PART_BYTES_MAX } from '../../base/core/limits.ts';
 import { isoTimeMs } from '../../base/core/time-text.ts';
 import { openSource } from '../read/read-source.ts';
-import { VERSION_6 } from '../../contracts/cluster-version.ts';
 
 const SLOW_PART_MS = 10_000;
 
@@ -145,10 +144,10 @@ async function commit(
 }
 
 /** A recovery must not take an upload for idle because its last part took long. */
-function withArrival({ clock, metadata }: ObjectContext, part: PartRecord): PartRecord {
+function withArrival({ clock }: ObjectContext, part: PartRecord): PartRecord {
   const nowMs = clock.nowMs();
   const isSlow = nowMs > isoTimeMs(part.modified) + SLOW_PART_MS;
-  if (!isSlow || metadata.members.clusterVersion < VERSION_6) return part;
+  if (!isSlow) return part;
   return { ...part, arrived: new Date(nowMs).toISOString() };
 }
 
@@ -174,8 +173,7 @@ export async function uploadPartCopy(
   );
   if (opened.kind !== 'open') return opened;
   const body = { ...opened.body, announced: [], claims: () => [] };
-  const mayStore = context.metadata.members.clusterVersion >= VERSION_6;
-  const rewrites = mayStore ? requiredFingerprint(context, request, source, opened) : undefined;
+  const rewrites = requiredFingerprint(context, request, source, opened);
   const part = { request, upload: upload.record, body, signal, rewrites, ...(cipher && { cipher }) };
   const stored = await storePart(context, part).finally(() => releaseBody(opened.body));
   return stored.kind === 'stored' ? { ...stored, source: opened.record } : stored;

@@ -45,7 +45,6 @@ import type { EmbeddedRecordTable, FoundEmbeddedRecord } from './embedded-record
 import { FoundBlobs } from './found-blobs.ts';
 import { rebuildMetadata, type BaseView, type RebuildPlan, type RebuildReport } from './metadata-rebuild.ts';
 import { NameList, type NamedKeys } from './name-list.ts';
-import { SnapshotLoader } from './snapshot-loader.ts';
 import { ViewFiller } from './view-filler.ts';
 import { CLOCK_SLACK_MS, WriteOrder } from './write-order.ts';
 
@@ -105,8 +104,6 @@ export async function addLaterWrites(plan: LaterWritesPlan): Promise<LaterWrites
     nowMs,
     base,
   });
-  // Below cluster version 6, this skips the numbers of the snapshots that were taken after the position.
-  if (view.position.applied > applied) await new SnapshotLoader(view, new ViewFiller(view)).finish([]);
   const { appliedMs, overwritten } = base;
   const origin = { stream: view.stream, applied, appliedMs };
   return { ...report, later: { ...origin, ...base.outcome(), overwritten, relocated } };

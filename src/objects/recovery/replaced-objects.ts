@@ -6,7 +6,6 @@
 
 import { hash } from 'node:crypto';
 import { composeVersionId, NULL_VERSION } from '../../base/core/ids.ts';
-import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { decoded, decodeObject, encodeObject } from '../../metadata/records/record-codec.ts';
 import { objectSubject, versionName, versionSubject } from '../../metadata/subjects.ts';
@@ -53,9 +52,6 @@ export async function keepReplacedObjects(parts: Parts): Promise<KeptOriginals> 
     versions.add(loader.nameOf(bucket, key, versionName(renamed)));
   }
   await filler.flush();
-  const members = { isFinalized: view.decoded.isFinalized, list: () => [...copy.members.values()] };
-  // A member of a release without snapshots would delete their shards.
-  if (missingSupport(members) !== undefined) return { snapshots, versions };
   const created = new Date(copy.summary.takenMs).toISOString();
   for (const { record } of view.decoded.buckets.list())
     if (bucketIds.has(record.id)) snapshots.add(await loader.snapshots.take(record, created, parts.nowMs));

@@ -6,7 +6,6 @@
 // Invariant: a snapshot shows what it showed in the backup. An object whose shards are gone is marked as
 // lost, so that reading it fails. Without the mark, the snapshot would show no object or a later one.
 
-import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { SNAPSHOT_NUMBER_MAX, snapshotBucketName } from '../../contracts/snapshots.ts';
 import { LOST_MARK } from '../../metadata/rows/retained-rows.ts';
@@ -62,10 +61,6 @@ export class SnapshotLoader {
       if (number !== undefined && this.#retainedNumbers({ bucketId, key }).every((other) => other < number))
         await this.markLost({ bucketId, number, key });
     }
-    const last = this.#lastNumber();
-    // A node of an earlier release may take the next snapshot, and it does not derive numbers from the time.
-    if (last !== undefined && this.#view.decoded.clusterVersion < VERSION_6)
-      await this.#setCounter(last + SKIPPED_NUMBERS);
     await this.#filler.flush();
   }
 

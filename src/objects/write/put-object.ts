@@ -178,7 +178,7 @@ function lateArrival(
   const isTimeTrusted = replica !== undefined && replica.arrived === undefined;
   if (isTimeTrusted) return {};
   const dates = { modified: version.modified ?? started, arrived: new Date(nowMs).toISOString() };
-  return withStorableArrival(context, dates, true);
+  return withStorableArrival(dates);
 }
 
 /**

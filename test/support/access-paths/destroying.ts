@@ -64,9 +64,8 @@ export class DestroyingBench {
   #stores = new ObjectBench(this.clock);
   #service;
 
-  async start({ hasLock = false, clusterVersion = 6 } = {}) {
+  async start({ hasLock = false } = {}) {
     const { objects, multipart, metadata } = this.#stores;
-    Object.assign(metadata.members, { clusterVersion, isFinalized: clusterVersion >= 4 });
     const buckets = createBucketStore({ metadata, clock: this.clock, random: systemRandom });
     const nowMs = () => this.clock.nowMs();
     this.#service = new ServiceBench({ objects, multipart, buckets, nowMs, identities: { identityOf } });

@@ -15,13 +15,9 @@ test('the golden samples have the default', () => {
   expect(readLayoutCopy({ path }, { file: 'f' }).abortsUploads).toBe(true);
 });
 
-test('a bucket gets the default only from cluster version 5 on', async () => {
+test('a bucket gets the default if its creator asks for it', async () => {
   const stores = new ObjectBench();
   const request = { name: 'imported', account: '1', settings: { abortsUploads: true } };
-  const create = () => createBucketStore(stores.context).create(request);
-  stores.metadata.members.clusterVersion = 4;
-  await expect(create()).rejects.toThrow('upgrade finalize');
-  stores.metadata.members.clusterVersion = 5;
-  await create();
+  await createBucketStore(stores.context).create(request);
   expect(rulesOf((await stores.metadata.buckets.get('imported')).record)).toEqual([DEFAULT_ABORT]);
 });

@@ -55,18 +55,18 @@ test.each([
   await expect(resend(fault, lock, sent)).rejects.toMatchObject({ code: 'shards-unavailable' });
 });
 
-function metadataAt(clusterVersion, notes = new Map()) {
+function metadataWith(notes = new Map()) {
   const table = {
     get: (name) => notes.get(name),
     change: async (name, edit) => notes.set(name, edit(notes.get(name))),
   };
-  return { members: { clusterVersion }, records: () => table };
+  return { records: () => table };
 }
 
 const idAt = (timeMs) => composeVersionId(timeMs, Buffer.alloc(16), undefined);
 
 test('a discard concerns one bucket, and after too many only the earlier versions are uncertain', async () => {
-  const metadata = metadataAt(6);
+  const metadata = metadataWith();
   const [first, deleted, last, later] = [1, 2, 10_000, 10_001].map(idAt);
   const answers = (bucket) => [first, deleted, last, later].map((id) => discardOf(metadata, bucket, id));
   await noteDiscards({ metadata, random }, 'a', [first]);
@@ -81,15 +81,9 @@ test('a discard concerns one bucket, and after too many only the earlier version
   expect(answers('b')).toEqual(Array(4).fill('none'));
 });
 
-test('no note is written before cluster version 6', async () => {
-  const notes = new Map();
-  await noteDiscards({ metadata: metadataAt(5, notes), random }, 'a', ['one']);
-  expect(notes.size).toBe(0);
-});
-
 test('the stored note keeps opening', () => {
   const note = DISCARDS.decode(readFileSync('test/golden/replicas/discards-v1.json'));
-  const answerFor = (id) => discardOf(metadataAt(6, new Map([['a', note]])), 'a', id);
+  const answerFor = (id) => discardOf(metadataWith(new Map([['a', note]])), 'a', id);
   expect(['foo', idAt(1), idAt(Date.UTC(2040, 0))].map(answerFor)).toEqual([
     'discarded',
     'possibly-discarded',

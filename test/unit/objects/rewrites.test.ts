@@ -271,13 +271,12 @@ test('an upload replaces whatever is current once its copied part was uploaded a
   expect(await content()).toBe('sent');
 });
 
-test.each([5, 6])('a copied part has a fingerprint only from cluster version 6 on (%i)', async (version) => {
-  const { bench, metadata, request, source, signal } = await sceneOf(FORMS['SSE-S3'], 'Unversioned');
-  metadata.members.clusterVersion = version;
+test('a copied part has a fingerprint', async () => {
+  const { bench, request, source, signal } = await sceneOf(FORMS['SSE-S3'], 'Unversioned');
   const { uploadId } = await bench.multipart.create(request({ headers: {}, meta: {}, account: '1' }));
   const asked = request({ uploadId, number: 1 });
   const { part } = await bench.multipart.uploadPartCopy(asked, source, signal);
-  expect([part.request, 'rewrites' in part]).toEqual([asked.requestId, version === 6]);
+  expect([part.request, 'rewrites' in part]).toEqual([asked.requestId, true]);
   expect((await bench.multipart.complete(request({ uploadId, parts: [] }))).kind).toBe('completed');
 });
 

@@ -4,12 +4,10 @@
 // Invariants:
 //   1. The note is stored before the versions are removed.
 //   2. A discard is no change of history. It ends no session, and concerns no other bucket.
-//   3. Nothing is written below cluster version 6.
 
 import { hash } from 'node:crypto';
 import { isLaterVersion } from '../../../base/core/ids.ts';
 import type { Random } from '../../../base/platform/random.ts';
-import { VERSION_6 } from '../../../contracts/cluster-version.ts';
 import type { VersionLoss } from '../../../contracts/replica.ts';
 import { fields, list, text } from '../../../contracts/stored-fields.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
@@ -49,7 +47,6 @@ export async function noteDiscards(
   bucketId: string,
   versionIds: readonly string[],
 ): Promise<void> {
-  if (metadata.members.clusterVersion < VERSION_6) return;
   await metadata.records(DISCARDS).change(bucketId, (before) => {
     const id = random.bytes(ID_BYTES).toString('hex');
     const versions = [...new Set([...(before?.versions ?? []), ...versionIds.map(hashOf)])];

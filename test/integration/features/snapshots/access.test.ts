@@ -2,9 +2,9 @@
 
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import { Kvm } from '@nats-io/kv';
 import { decodeLastPolicy } from '../../../../src/metadata/tables/last-policies.ts';
 import { isOperatorNote, lastPolicySubject } from '../../../../src/metadata/subjects.ts';
-import { DecodedTables } from '../../../../src/metadata/view/decoded-tables.ts';
 import { RestoreBench } from '../../../support/restore-bench.ts';
 import { ACCOUNT, OTHER_ACCOUNT } from '../../../support/service-bench.ts';
 import { outcomeOf } from '../../../support/service-bench.ts';
@@ -200,12 +200,15 @@ describe('a deletion never widens access', () => {
     expect((await bench.ask('ListSnapshots', {}, key)).Snapshots).toEqual([]);
   });
 
-  test('of a bucket before the upgrade is finalized: only keys without a policy and operators remain', async () => {
+  test('of a bucket that has left no policy, as below cluster version 4: only keys without a policy and operators remain', async () => {
     const one = await source();
     const { plane } = bench.base.stores.nodes[0];
     const { id } = (await plane.buckets.get(one.Bucket)).record;
-    const isFinalized = jest.spyOn(DecodedTables.prototype, 'isFinalized', 'get').mockReturnValue(false);
-    await one.remove().finally(() => isFinalized.mockRestore());
+    await one.remove();
+    await new Kvm(bench.base.stores.nodes[0].bus.control.nats)
+      .open('s3')
+      .then((kv) => kv.delete(lastPolicySubject(id).slice('$KV.s3.'.length)));
+    await plane.blobs.catchUp();
     expect(await read(one)).toBe('ok');
     expect(plane.snapshots.viewedLastPolicy(id)).toBeUndefined();
     await expect(bench.ask('ListObjectsV2', { Bucket: one.alias }, keyFor('*'))).rejects.toThrow(

@@ -73,21 +73,6 @@ test.each(Object.entries(ENTRANCES))(
   },
 );
 
-test.each(Object.entries(ENTRANCES))(
-  'below cluster version 6, %s stores no hold and says so',
-  async (_, use) => {
-    const number = await schedule();
-    const {
-      plane,
-      snapshots: { catalog },
-    } = service.nodes[0];
-    jest.spyOn(plane.members, 'clusterVersion', 'get').mockReturnValue(5);
-    const before = await catalog.get(Number(number));
-    expect((await use(number)).Hold).toBe('not-finalized');
-    expect(await catalog.get(Number(number))).toEqual(before);
-  },
-);
-
 test('a snapshot that no schedule took needs no hold', async () => {
   const { Number: number } = await tenant.ask('CreateSnapshot', { Buckets: [tenant.a] });
   expect((await restore(String(number))).Hold).toBe('not-needed');

@@ -6,7 +6,6 @@
 //      return the object of that one instead. It may succeed beside an abort.
 //   3. Completions with the same parts make one version, unless another write comes between them.
 //   4. A completion with a part that was copied from its own key replaces only the source of that part.
-//      That needs cluster version 6.
 
 import { MIB, PART_BYTES_MIN } from '../../../../src/base/core/limits.ts';
 import type { ReplyOf } from '../../../../src/contracts/operations.ts';

@@ -29,11 +29,10 @@ test('no text of a caller can pass for another header', () => {
 });
 
 test.each([
-  [true, { notification: {} }, { kind: 'copied', caller: CALLER }],
-  [false, { notification: {} }, { kind: 'copied' }],
-  [true, {}, { kind: 'copied' }],
-])('finalized: %s, settings in the view: %j', (isFinalized, settings, note) => {
-  const metadata = { members: { isFinalized }, viewedBucket: () => ({ record: { settings } }) };
+  [{ notification: {} }, { kind: 'copied', caller: CALLER }],
+  [{}, { kind: 'copied' }],
+])('settings in the view: %j', (settings, note) => {
+  const metadata = { viewedBucket: () => ({ record: { settings } }) };
   expect(
     withCaller({ metadata }, { bucket: someBucket('photos'), caller: CALLER }, { kind: 'copied' }),
   ).toEqual(note);

@@ -83,12 +83,11 @@ async function itemsIn(path: string): Promise<{ items: BackupItem[]; summary: Ba
 function duty(
   more: Partial<BackupLimits> = {},
   files: Files = systemFiles,
-  { aheadMs = 0, gate = openGate(), clusterVersion = 5 } = {},
+  { aheadMs = 0, gate = openGate() } = {},
 ): Promise<MetadataBackups> {
   const metadata = {
     snapshot: () => Promise.resolve(view.snapshot()),
     lineage: new StreamLineage({ view }),
-    members: { clusterVersion },
   };
   const clock = { ...systemClock, monotonicMs: () => performance.now(), nowMs: () => Date.now() + aheadMs };
   const sources = {
@@ -209,7 +208,6 @@ test.each([YEAR, -YEAR])('backups that are %d ms off are ordered and pruned by p
 test.each([
   ['a stream that is dated earlier', '2025-01-01T00:00:00Z', { aheadMs: -YEAR }],
   ['the same stream', '2026-01-01T00:00:00Z', {}],
-  ['another stream before the upgrade is finalized', '2026-02-01T00:00:00Z', { clusterVersion: 4 }],
 ])('a backup is the newest after the metadata went back in %s', async (_, stream, options) => {
   sequence = 100;
   await backUp({ aheadMs: YEAR });
@@ -217,7 +215,7 @@ test.each([
   await backUp(options);
   expect(await positions()).toEqual([2, 101]);
   const [{ supersedes }] = await new BackupDirectory(copies, systemFiles).copies();
-  expect(supersedes === undefined).toBe(options.clusterVersion === 4);
+  expect(supersedes).toBeDefined();
 });
 
 test('a closed gate keeps the backups from before a recovery, and new ones replace each other', async () => {

@@ -6,7 +6,7 @@ import { releaseDismissed } from '../../../../src/metadata/blobs/dismissed-write
 import { decodeObject, encodeObject, encodeRecord } from '../../../../src/metadata/records/record-codec.ts';
 import { storedRecord } from '../../../../src/metadata/rows/view-rows.ts';
 import { locate } from '../../../../src/metadata/snapshots/snapshot-lookup.ts';
-import { bucketSubject, VERSION_SUBJECT, versionSubject } from '../../../../src/metadata/subjects.ts';
+import { bucketSubject, versionSubject } from '../../../../src/metadata/subjects.ts';
 import { scanVersions } from '../../../../src/metadata/view/version-listing.ts';
 import { rebuildMetadata } from '../../../../src/objects/recovery/metadata-rebuild.ts';
 import {
@@ -27,7 +27,6 @@ import {
 
 useRebuildBench();
 
-const FINALIZED = [VERSION_SUBJECT, encodeRecord({ v: 1, version: 5 })];
 const SUSPENDED = { ...BUCKET, versioning: 'Suspended' };
 const ENABLED = { ...BUCKET, versioning: 'Enabled' };
 
@@ -60,7 +59,7 @@ test('going back keeps the overwritten objects in a snapshot that shows the back
   const mistake = objectOf(blobAt(COPIED_MS + 1_000));
   put('key', mistake);
   put('added', objectOf(blobAt(COPIED_MS + 2_000)));
-  const report = await goBack([FINALIZED, copied('key', original), copied('same', same)]);
+  const report = await goBack([copied('key', original), copied('same', same)]);
   const [{ number, account }] = view.decoded.snapshots.all();
   expect(report.originals.snapshots.names).toEqual([`kept-snap-${number}-s3alias`]);
   expect(report.copied.snapshots).toEqual({ restored: 0, incomplete: [], created: [] });
@@ -79,11 +78,10 @@ test.each([
   ['the later write cannot be read', { laterShards: [0] }],
   ['the shards of the original are gone', { shards: [] }],
   ['the operator did not ask to go back', { goesBack: false }],
-  ['a member does not know snapshots', { version: [] }],
 ])('no snapshot is taken if %s', async (_name, scene) => {
-  const { key = 'key', later = objectOf(blobAt(COPIED_MS + 1_000)), version = [FINALIZED] } = scene;
+  const { key = 'key', later = objectOf(blobAt(COPIED_MS + 1_000)) } = scene;
   put(key, later, scene.laterShards, scene.bucket);
-  await goBack([...version, copied('key', objectOf(blobAt(1_000)), scene.shards)], scene.goesBack);
+  await goBack([copied('key', objectOf(blobAt(1_000)), scene.shards)], scene.goesBack);
   expect(view.decoded.snapshots.all()).toEqual([]);
 });
 
@@ -95,7 +93,6 @@ test.each([
   put('key', original);
   put('key', mistake, undefined, SUSPENDED);
   const report = await goBack([
-    FINALIZED,
     [bucketSubject(BUCKET.name), encodeRecord(SUSPENDED)],
     copied('key', current),
     [versionSubject('b1', 'null', 'key'), encodeObject(original)],

@@ -535,10 +535,7 @@ describe('without a statement that allows it', () => {
     expect(await outcomes(at, as('reader'))).toEqual(DENIED);
   });
 
-  test('no initiator is stored before the upgrade is finalized, and a stored one still decodes', async () => {
-    stores.metadata.members.isFinalized = false;
-    const { Initiator } = (await bench.ask('ListParts', await beginAs(as('writer')))).result;
-    expect(Initiator.ID).toBe(ACCOUNT);
+  test('a stored initiator still decodes', () => {
     expect(decodeUpload(readFileSync('test/golden/uploads/upload-v1.json')).initiator).toBe(arnOf('writer'));
   });
 });

@@ -12,7 +12,6 @@ import { startAppend } from '../../../../../src/features/append/start-append.ts'
 import { reassemble } from '../../../../../src/objects/recovery/appended-objects.ts';
 import { describeBlob } from '../../../../../src/objects/repair/rebuild-shard.ts';
 import { decodeEmbeddedRecord } from '../../../../../src/objects/write/embedded-record.ts';
-import { removeClusterVersion } from '../../../../support/metadata-planes.ts';
 import { NEVER, WIDE } from '../../../../support/reencoding-bench.ts';
 import { ACCOUNT, OTHER_ACCOUNT } from '../../../../support/service-bench.ts';
 import { SnapshotReadBench } from '../../../../support/snapshot-read-bench.ts';
@@ -426,9 +425,3 @@ test.each([OTHER_ACCOUNT, undefined])(
       expect(await outcomeOf(append(offset, 'new', {}, { account }))).toBe('AccessDenied');
   },
 );
-
-// This test is the last, because the cluster stays unfinalized.
-test('is refused before the upgrade is finalized', async () => {
-  await removeClusterVersion(bench.stores.nodes[0]);
-  await expect(append(0, 'new')).rejects.toThrow(/upgrade finalize/);
-});

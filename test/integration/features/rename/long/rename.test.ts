@@ -14,7 +14,6 @@ import { StreamClient } from '../../../../../src/net/bus/jetstream/stream-client
 import { StreamSession } from '../../../../../src/net/bus/jetstream/stream-session.ts';
 import { MessagePairs } from '../../../../../src/net/bus/jetstream/message-pairs.ts';
 import { MessageRange } from '../../../../../src/s3/watch/message-range.ts';
-import { removeClusterVersion } from '../../../../support/metadata-planes.ts';
 import { someBlob, someObject } from '../../../../support/sample-records.ts';
 import { ACCOUNT, OTHER_ACCOUNT } from '../../../../support/service-bench.ts';
 import { SnapshotReadBench } from '../../../../support/snapshot-read-bench.ts';
@@ -549,12 +548,4 @@ describe('permissions', () => {
     await service.ask('PutPublicAccessBlock', { Bucket, PublicAccessBlockConfiguration });
     expect(await rename()).toBe('AccessDenied');
   });
-});
-
-// This test is the last, because the cluster stays unfinalized.
-test('is refused before the upgrade is finalized', async () => {
-  await put('old');
-  await removeClusterVersion(bench.stores.nodes[0]);
-  const renaming = service.ask('RenameObject', { Bucket, Key: 'new', RenameSource: 'old' });
-  await expect(renaming).rejects.toThrow(/upgrade finalize/);
 });
