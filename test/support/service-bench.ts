@@ -169,7 +169,6 @@ const UNRESTRICTED = {
   everyAccountPrincipals: new Set(),
   configuredPrincipals: new Set(),
   unlimitedPages: { add: () => undefined },
-  isFinalized: () => false,
   validateNotifications: 'with-webhooks',
   webhooks: { arnsFor: () => [] },
 };

@@ -52,7 +52,8 @@ import {
 } from './event-document.ts';
 import type { EventLog, OutgoingEvent } from './event-log.ts';
 import { deliveriesOf, NotifiedBuckets } from './event-targets.ts';
-import { sequencerOf, type Numbering } from './sequencer.ts';
+import type { History } from '../../metadata/records/kinds.ts';
+import { sequencerOf } from './sequencer.ts';
 import { LEASE_RENEW_MS, type EventPosition, type LeaderLease } from '../../cluster/election/leader-lease.ts';
 import type { Appended, WebhookEvent } from '../webhooks/backlog-stream.ts';
 import type { LostEvents } from '../webhooks/lost-events.ts';
@@ -76,7 +77,7 @@ export interface EventPublisherParts extends Runtime {
   /** The sequence of the last commit that this node has received. It sends nothing. */
   readonly localSequence: () => number;
   /** As of this node's view. */
-  readonly numbering: () => Numbering;
+  readonly history: () => History | undefined;
   readonly lease: LeaderLease;
   readonly events: EventLog;
   readonly webhooks: WebhookSink;
@@ -389,7 +390,7 @@ class Following {
     const { sequence, storedMs = this.#parts.clock.nowMs() } = message;
     const key = name.key.toString('utf8');
     const caller = decodeCaller(message.caller);
-    const commit = { sequence, sequencer: sequencerOf(sequence, this.#parts.numbering()), storedMs };
+    const commit = { sequence, sequencer: sequencerOf(sequence, this.#parts.history()), storedMs };
     return { bucket, key, caller, ...commit, ...(record && { record }), ...(note && { note }) };
   }
 }

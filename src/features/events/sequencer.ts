@@ -8,21 +8,14 @@
 //   1. It always has 16 hexadecimal digits, as the released schema demands. Until the year 2255 it is below
 //      2^53, so a receiver may also parse it as an integer or a double.
 //   2. A commit from before a recovery keeps its value when it is published again afterwards.
-//   3. Nothing is added below cluster version 6, where a node of an earlier release may publish next.
 
-import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import type { History } from '../../metadata/records/kinds.ts';
 
 const DIGITS = 16;
 const MICROSECONDS_PER_MS = 1000n;
 
-export interface Numbering {
-  readonly history: History | undefined;
-  readonly clusterVersion: number;
-}
-
-export function sequencerOf(sequence: number, { history, clusterVersion }: Numbering): string {
-  const sinceMs = history === undefined || clusterVersion < VERSION_6 ? 0 : startOf(sequence, history);
+export function sequencerOf(sequence: number, history: History | undefined): string {
+  const sinceMs = history === undefined ? 0 : startOf(sequence, history);
   const value = BigInt(sinceMs) * MICROSECONDS_PER_MS + BigInt(sequence);
   return value.toString(16).toUpperCase().padStart(DIGITS, '0');
 }

@@ -20,14 +20,13 @@ const MINIO_ARN = /^arn:minio:sqs:(?<region>[^:]*):(?<name>[^:]+):webhook$/;
 export interface WebhookSource {
   /** Answers from the local view, which has passed the barrier of the request. */
   readonly webhooks: { arnsFor(account: string): readonly string[] };
-  readonly isFinalized: () => boolean;
-  /** `[s3] validate_notifications`. Without it nothing is refused, as in release 0.3.0. */
+  /** `[s3] validate_notifications`. Without it nothing is refused. */
   readonly validateNotifications: 'always' | 'with-webhooks' | 'never' | undefined;
 }
 
 /** Returns the configuration to store. */
 export function withWebhooks(
-  { webhooks, isFinalized }: WebhookSource,
+  { webhooks }: WebhookSource,
   bucket: BucketRecord,
   given: NotificationSettings,
 ): NotificationSettings {
@@ -37,7 +36,7 @@ export function withWebhooks(
     const before = stored.find((one) => one.Id === Id && one.arn === arn);
     const name = before === undefined ? nameInStandardArn(arn, bucket) : before.webhook;
     if (name === undefined || isWebhookTarget(arn)) return {};
-    const isUsable = usable.includes(webhookArn(name)) && isFinalized();
+    const isUsable = usable.includes(webhookArn(name));
     return isUsable || before !== undefined ? { webhook: name } : {};
   };
   const { TopicConfigurations: topics, QueueConfigurations: queues } = given;
@@ -77,11 +76,9 @@ export function requireReachable(
       (checksAll || arn.startsWith('arn:minio:')) && !stored.some((one) => one.Id === Id && one.arn === arn),
   );
   if (added === undefined) return;
-  const remedy = source.isFinalized()
-    ? remedyOf(
-        usable.map((arn) => `arn:aws:sqs:${bucket.region}:${bucket.account}:${webhookNameOf(arn) ?? ''}`),
-      )
-    : `SQS and SNS ARNs select webhooks only after \`predastore upgrade finalize\`. ${remedyOf(usable)}`;
+  const remedy = remedyOf(
+    usable.map((arn) => `arn:aws:sqs:${bucket.region}:${bucket.account}:${webhookNameOf(arn) ?? ''}`),
+  );
   throw invalidArgument(
     `Unable to validate the following destination configurations: ${added.arn} is no webhook of the bucket's account, and would receive no events. ${remedy}`,
     'ARN',

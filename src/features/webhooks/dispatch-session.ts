@@ -11,7 +11,6 @@ import { StreamAdmin, type StreamState } from '../../net/bus/jetstream/stream-ad
 import { StreamTail, type TailBatch, type TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import { isoTimeMs } from '../../base/core/time-text.ts';
-import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import { Barrier } from '../../metadata/log/barrier.ts';
 import { Task } from '../../base/platform/task.ts';
 import { enforceLimits } from './backlog-limits.ts';
@@ -30,7 +29,6 @@ export interface SessionParts extends Omit<SenderParts, 'onMissingEvent' | 'purg
   readonly table: Pick<WebhookTable, 'get' | 'list' | 'catchUp'>;
   readonly statuses: StatusStore;
   readonly lost: Pick<LostEvents, 'add'>;
-  readonly members: { readonly clusterVersion: number };
   /** The limit of each webhook's backlog. */
   readonly eventsMax: number;
   /** The limit of all backlogs together. The size of the stream may lower it. */
@@ -123,8 +121,7 @@ export class DispatchSession {
 
   #statusOf({ status, events }: WebhookSender): WebhookStatus {
     const { waiting: _earlier, ...rest } = status;
-    if (events === 0 || this.#stream === undefined || this.#parts.members.clusterVersion < VERSION_6)
-      return rest;
+    if (events === 0 || this.#stream === undefined) return rest;
     return { ...rest, waiting: { events, stream: this.#stream.created } };
   }
 

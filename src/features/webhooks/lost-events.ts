@@ -3,14 +3,11 @@
 // The count is one value of the KV bucket `s3_events`, beside the publisher's checkpoint. The metadata stream
 // would be the wrong place, because events are lost exactly when it is full.
 //
-// Invariants:
-//   1. The publisher moves its checkpoint past a lost event, and the dispatcher purges one, only after `add`
-//      has resolved. A crash can therefore count a loss twice, but never hides one.
-//   2. Nothing is stored below cluster version 6, where a node of an earlier release would not continue it.
+// Invariant: the publisher moves its checkpoint past a lost event, and the dispatcher purges one, only after
+// `add` has resolved. A crash can therefore count a loss twice, but never hides one.
 
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { Clock } from '../../base/platform/clock.ts';
-import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import type { LossCause } from '../../contracts/lost-events.ts';
 import { count, fields, firstVersion, mapOf, parsed, type TypeOf } from '../../contracts/stored-fields.ts';
 import type { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
@@ -27,7 +24,6 @@ export type Losses = TypeOf<typeof lossesFields>;
 export interface LostEventsParts {
   readonly values: Pick<KvBucket, 'read' | 'write'>;
   readonly clock: Pick<Clock, 'nowMs'>;
-  readonly members: { readonly clusterVersion: number };
 }
 
 export class LostEvents {
@@ -37,9 +33,8 @@ export class LostEvents {
     this.#parts = parts;
   }
 
-  /** Undefined below cluster version 6. */
-  async read(): Promise<Losses | undefined> {
-    return this.#isKept ? this.#lossesIn((await this.#parts.values.read(KEY))?.payload) : undefined;
+  async read(): Promise<Losses> {
+    return this.#lossesIn((await this.#parts.values.read(KEY))?.payload);
   }
 
   /** Resolves when a quorum has stored the new count. */
@@ -57,13 +52,8 @@ export class LostEvents {
     return this.#change(() => ({}));
   }
 
-  get #isKept(): boolean {
-    return this.#parts.members.clusterVersion >= VERSION_6;
-  }
-
   /** Resolves with the losses that it has replaced. */
   async #change(edit: (losses: Losses) => Losses): Promise<Losses> {
-    if (!this.#isKept) return {};
     const { values } = this.#parts;
     for (let tries = 0; tries < TRIES_MAX; tries += 1) {
       const last = await values.read(KEY);

@@ -1,9 +1,7 @@
 // Starts the webhooks of a node: it answers operators, and delivers events while it holds the lease.
 
 import { SecretCipher } from '../../auth/secret-cipher.ts';
-import { storageNodes } from '../../contracts/config/config.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { missingSupport } from '../../contracts/cluster-version.ts';
 import { WEBHOOK_BACKLOG_EVENTS_MAX } from '../../contracts/webhooks.ts';
 import { leaseBucket, LeaderLease, publishedSequence } from '../../cluster/election/leader-lease.ts';
 import { deriveSecret } from '../../base/platform/master-key.ts';
@@ -30,7 +28,7 @@ export function startWebhooks(plan: FeatureContext, runtime: Runtime) {
   const table = metadata.records(WEBHOOKS);
   const values = leaseBucket(connection, runtime);
   const backlog = new BacklogStream({ connection, table });
-  const lost = new LostEvents({ values, clock, members: metadata.members });
+  const lost = new LostEvents({ values, clock });
   const cipher = new SecretCipher(deriveSecret(clusterKey, 'webhook secrets v1'));
   const logger = runtime.logger.child({ part: 'webhooks' });
   const common = { table, backlog, cipher, gate, statuses: new StatusStore(values), clock, random, logger };
@@ -39,7 +37,6 @@ export function startWebhooks(plan: FeatureContext, runtime: Runtime) {
     ...common,
     connection,
     lost,
-    members: metadata.members,
     lease: new LeaderLease({ values, clock, holder, connection, key: DISPATCHER_LEASE }),
     metrics: new WebhookMetrics(runtime.metrics),
     eventsMax: WEBHOOK_BACKLOG_EVENTS_MAX,
@@ -58,7 +55,6 @@ export function startWebhooks(plan: FeatureContext, runtime: Runtime) {
     ...common,
     recovery: plan.recovery,
     publishing,
-    missingSupport: () => missingSupport(metadata.members, storageNodes(config)),
   });
   const feature = {
     handlers: (service) => webhookOperations(service, admin),
@@ -70,7 +66,6 @@ export function startWebhooks(plan: FeatureContext, runtime: Runtime) {
   } satisfies Feature;
   const destinations = {
     webhooks: admin,
-    isFinalized: () => metadata.members.isFinalized,
     validateNotifications: config.s3.validateNotifications,
   };
   return { ...feature, destinations, backlog };

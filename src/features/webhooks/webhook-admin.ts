@@ -43,8 +43,6 @@ export interface WebhookAdminParts extends Pick<Runtime, 'clock' | 'logger' | 'r
   readonly gate: Pick<DeletionGate, 'admit'>;
   readonly recovery: { releaseFor(step: 'webhooks', id: string): Promise<void> };
   readonly publishing: PublishingReport;
-  /** Says which nodes must be upgraded before the cluster can have webhooks. */
-  readonly missingSupport: () => string | undefined;
 }
 
 export class WebhookAdmin {
@@ -55,10 +53,8 @@ export class WebhookAdmin {
   }
 
   async add({ name, ...settings }: RequestOf<'AdminAddWebhook'>): Promise<Changed> {
-    const { table, missingSupport, recovery, random, logger } = this.#parts;
+    const { table, recovery, random, logger } = this.#parts;
     await table.catchUp();
-    const outdated = missingSupport();
-    if (outdated !== undefined) throw invalidRequest(outdated);
     if (table.list().length >= WEBHOOKS_MAX)
       throw invalidRequest(`A cluster has at most ${WEBHOOKS_MAX} webhooks. Remove one first.`);
     const generated = settings.secret === undefined && { secret: generateSecret(random) };

@@ -9,7 +9,6 @@ import { nextNumber } from '../../../src/metadata/snapshots/snapshot-numbers.ts'
 
 const NOW_MS = Date.UTC(2027, 0, 1);
 const YEAR_MS = 365 * 86_400_000;
-const at = (sequence, history) => sequencerOf(sequence, { history, clusterVersion: 6 });
 
 /** Returns a function that records a recovery in one stream, after its mark. */
 function stream() {
@@ -33,7 +32,7 @@ test.each([
   const first = await recover(100, firstMs);
   const kept = nextNumber(0, first, NOW_MS).number;
   const second = await recover(200, secondMs);
-  expect(at(203, second) > at(1_000_000, first)).toBe(true);
+  expect(sequencerOf(203, second) > sequencerOf(1_000_000, first)).toBe(true);
   expect(nextNumber(kept, second, NOW_MS).number).toBeGreaterThan(kept + 100_000);
 });
 
@@ -44,7 +43,7 @@ test('no snapshot number repeats if the clock shows 1970 at the first recovery',
 test('two nodes that record one recovery begin one history', async () => {
   const recover = stream();
   const [first, second] = [await recover(100, NOW_MS), await recover(100, NOW_MS + 5)];
-  expect([at(100, second), second]).toEqual([at(100, undefined), first]);
+  expect([sequencerOf(100, second), second]).toEqual([sequencerOf(100, undefined), first]);
 });
 
 test('a copy that ends with the record of a history is recovered into another', async () => {

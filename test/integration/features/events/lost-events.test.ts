@@ -65,7 +65,7 @@ let isHeld, refusal, laterMs;
 function startNode(id) {
   const table = plane.records(WEBHOOKS);
   const backlog = new BacklogStream({ connection, table });
-  const lost = new LostEvents({ values, clock, members: { clusterVersion: 6 } });
+  const lost = new LostEvents({ values, clock });
   const gate = { admit: (...step) => (isHeld ? undefined : openGate().admit(...step)) };
   const statuses = new StatusStore(values);
   const parts = { connection, table, backlog, lost, gate, statuses, cipher, clock, random, logger };
@@ -77,7 +77,6 @@ function startNode(id) {
     metrics: new WebhookMetrics(noMetrics),
     eventsMax: EVENTS_MAX,
     bytesMax: Infinity,
-    members: { clusterVersion: 6 },
   });
   const publisher = new EventPublisher({
     ...parts,
@@ -86,7 +85,7 @@ function startNode(id) {
     disclosures: plane.disclosures,
     holds: plane.leases.holds,
     localSequence: () => plane.localSequence,
-    numbering: () => ({ history: undefined, clusterVersion: 6 }),
+    history: () => undefined,
     lease: lease(),
     events: new EventLog(connection),
     webhooks: { append: (event) => refusal?.() ?? backlog.append(event) },
@@ -100,7 +99,7 @@ function startNode(id) {
     publishedSequence: () => publishedSequence(values),
   });
   const recovery = { releaseFor: async () => undefined };
-  const admin = new WebhookAdmin({ ...parts, publishing, recovery, missingSupport: () => undefined });
+  const admin = new WebhookAdmin({ ...parts, publishing, recovery });
   const start = () => [dispatcher, publisher].forEach((part) => part.start());
   return { id, admin, start, stop: () => Promise.all([dispatcher.stop(), publisher.stop()]) };
 }

@@ -62,12 +62,12 @@ function publisher(holder: string, events = new EventLog(bus.control), overrides
     disclosures: plane.disclosures,
     holds: plane.leases.holds,
     localSequence: () => plane.localSequence,
-    numbering: () => ({ history: undefined, clusterVersion: 6 }),
+    history: () => undefined,
     // The lease of a dead holder ends in a second instead of sixteen.
     lease: new LeaderLease({ values, clock: new TestClock({ speed: 16 }), holder }),
     events,
     webhooks: { append: () => Promise.reject(new Error('these buckets have no webhooks')) },
-    lost: new LostEvents({ values, clock, members: { clusterVersion: 6 } }),
+    lost: new LostEvents({ values, clock }),
     logger: silentLogger,
     metrics: noMetrics,
     ...overrides,
@@ -408,7 +408,7 @@ test('a commit that reuses the sequence of a lost one is no duplicate for the st
   const sequencers = [];
   for (const history of [undefined, { id: 'second', sinceMs: clock.nowMs(), upTo, earlierMs: 0 }]) {
     await resumePublisherAt(leaseBucket(bus.control, { clock, random: systemRandom }), nodeId(1), upTo);
-    const one = publisher('1.recovered', undefined, { numbering: () => ({ history, clusterVersion: 6 }) });
+    const one = publisher('1.recovered', undefined, { history: () => history });
     one.start();
     const events = await told('s3.events.recovered.', sequencers.length + 1).finally(() => one.stop());
     sequencers.push(events.at(-1).object.sequencer);

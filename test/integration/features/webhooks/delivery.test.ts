@@ -47,7 +47,6 @@ const logged = [];
 const record = (message, fields) => void logged.push(JSON.stringify({ message, ...fields }));
 const logger = { ...silentLogger, info: record, warn: record, error: record };
 let nats, plane, connection, values, parts, admin, publisher, dispatcher;
-let outdatedNodes;
 let wasIdle;
 
 function startPublisher(webhooks = parts.backlog) {
@@ -58,7 +57,7 @@ function startPublisher(webhooks = parts.backlog) {
     disclosures: plane.disclosures,
     holds: plane.leases.holds,
     localSequence: () => plane.localSequence,
-    numbering: () => ({ history: undefined, clusterVersion: 6 }),
+    history: () => undefined,
     lease: new LeaderLease({ values, clock, holder: `1.${random.bytes(4).toString('hex')}` }),
     events: new EventLog(connection),
     webhooks,
@@ -76,7 +75,6 @@ function startDispatcher(overrides = {}) {
     metrics: new WebhookMetrics(metrics),
     eventsMax: EVENTS_MAX,
     bytesMax: Infinity,
-    members: { clusterVersion: 6 },
     ...overrides,
   });
   dispatcher.start();
@@ -127,7 +125,7 @@ beforeAll(async () => {
     table,
     backlog,
     cipher,
-    lost: new LostEvents({ values, clock, members: { clusterVersion: 6 } }),
+    lost: new LostEvents({ values, clock }),
     statuses: new StatusStore(values),
     clock,
     random,
@@ -136,7 +134,6 @@ beforeAll(async () => {
   admin = new WebhookAdmin({
     ...parts,
     recovery: { releaseFor: async () => undefined },
-    missingSupport: () => outdatedNodes,
     publishing: new PublishingReport({
       ...parts,
       buckets: plane.buckets,
@@ -145,9 +142,6 @@ beforeAll(async () => {
     }),
   });
   startDispatcher();
-  outdatedNodes = 'Upgrade node 2.';
-  await expect(register('early')).rejects.toThrow('Upgrade node 2.');
-  outdatedNodes = undefined;
   expect(await admin.list()).toEqual({ webhooks: [], lost_events: [] });
   const stream = await (await StreamAdmin.open(connection)).state(BACKLOG_STREAM);
   wasIdle = stream === undefined && (await values.read(DISPATCHER_LEASE)) === undefined;

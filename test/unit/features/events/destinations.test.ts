@@ -14,10 +14,9 @@ const queue = (QueueArn, Id = 'one') => ({ QueueConfigurations: [{ Id, QueueArn,
 
 /** A test may change `state` between requests. */
 async function start(options = {}) {
-  const state = { names: ['thumbs'], isFinalized: true };
+  const state = { names: ['thumbs'] };
   const bench = await benchWithBucket({
     webhooks: { arnsFor: () => state.names.map((name) => `arn:predastore:webhook:::${name}`) },
-    isFinalized: () => state.isFinalized,
     ...options,
   });
   const ask = (NotificationConfiguration, more) =>
@@ -97,14 +96,6 @@ test('a destination that was stored without effect sends nothing until it gets a
   expect(await receivers()).toEqual([]);
   await put(queue(THUMBS, 'two'));
   expect(await receivers()).toEqual(['thumbs']);
-});
-
-test('nothing is selected before the upgrade is finalized', async () => {
-  const { state, ask, put, receivers } = await start();
-  state.isFinalized = false;
-  await expect(ask(queue(THUMBS))).rejects.toThrow('upgrade finalize');
-  expect(await put(queue(THUMBS), { SkipDestinationValidation: true })).toBe('ok');
-  expect(await receivers()).toEqual([]);
 });
 
 test('a stored selection still decodes, and an ARN of an earlier release selects nothing', () => {

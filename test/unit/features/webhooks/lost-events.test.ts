@@ -1,11 +1,11 @@
-// The stored count of lost events: its format, its cluster version, and concurrent writers.
+// The stored count of lost events: its format and concurrent writers.
 
 import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import { LostEvents } from '../../../../src/features/webhooks/lost-events.ts';
 import { StatusStore } from '../../../../src/features/webhooks/webhook-status.ts';
 
-function stored(payload, clusterVersion = 6) {
+function stored(payload) {
   let last = payload && { sequence: 1, payload };
   const values = {
     read: async () => last,
@@ -15,7 +15,7 @@ function stored(payload, clusterVersion = 6) {
       return { kind: 'written' };
     },
   };
-  return { values, lost: new LostEvents({ values, clock: { nowMs: () => 7 }, members: { clusterVersion } }) };
+  return { values, lost: new LostEvents({ values, clock: { nowMs: () => 7 } }) };
 }
 
 test('the golden sample still decodes, and its counts continue', async () => {
@@ -25,16 +25,6 @@ test('the golden sample still decodes, and its counts continue', async () => {
     truncated: { count: 4890, lastMs: 1799136000000 },
     overflow: { count: 501, lastMs: 7 },
   });
-});
-
-test('nothing is stored before the upgrade is finalized', async () => {
-  const { lost, values } = stored(undefined, 5);
-  await lost.add('overflow', 1);
-  expect([await lost.acknowledge(), await lost.read(), await values.read()]).toEqual([
-    {},
-    undefined,
-    undefined,
-  ]);
 });
 
 test('a loss beside an acknowledgement is either in its reply or still counted', async () => {

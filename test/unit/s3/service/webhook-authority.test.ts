@@ -34,7 +34,6 @@ test.each([
     const bench = await benchWithBucket({
       identities: { identityOf: (_account, arn) => arn && { caller, policies } },
       webhooks: { arnsFor: () => [WEBHOOK] },
-      isFinalized: () => true,
     });
     const Filter = { Key: { FilterRules: [{ Name: 'prefix', Value }] } };
     const NotificationConfiguration = {
