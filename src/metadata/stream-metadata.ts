@@ -208,7 +208,7 @@ export class StreamMetadata {
     this.objects = objectTable(tables, feed.renames);
     this.versions = versionTable(tables);
     this.members = memberTable(tables, parts.disclosures);
-    this.history = new CompleteHistory({ ...parts, members: this.members.list, catchUp: tables.catchUp });
+    this.history = new CompleteHistory({ ...parts, catchUp: tables.catchUp });
     this.version = new VersionKeeper({ ...parts, ...tables });
     this.leases = this.#openLeases(tables);
     const { holds } = this.leases;
@@ -348,7 +348,7 @@ export class StreamMetadata {
   get writePosition(): readonly [streamMs: number, position: number] | undefined {
     const { view, feed } = this.#parts;
     const streamMs = isoTimeMs(view.stream);
-    if ( Number.isNaN(streamMs)) return undefined;
+    if (Number.isNaN(streamMs)) return undefined;
     return [streamMs, feed.position];
   }
 

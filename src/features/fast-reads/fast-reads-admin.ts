@@ -18,10 +18,7 @@ type Reply = ReplyOf<'AdminFastReads'>;
 
 export interface FastReadsParts {
   readonly buckets: BucketStore;
-  /** Why the cluster cannot use the options yet; undefined if it can. */
-  readonly missingSupport: () => string | undefined;
   readonly clusterLease: ClusterLease;
-  readonly isFinalized: () => boolean;
   readonly logger: Logger;
 }
 
@@ -29,8 +26,6 @@ export async function answerFastReads(parts: FastReadsParts, request: Request): 
   const setting = settingIn(request);
   const bucket = await currentBucket(parts, request.bucket);
   if (request.rules === undefined) return replyOf(parts, bucket.name, bucket.settings?.fastReads);
-  const refusal = setting === undefined ? undefined : parts.missingSupport();
-  if (refusal !== undefined) throw invalidRequest(refusal);
   await storeSetting(parts, bucket, 'fastReads', setting);
   parts.logger.info('an operator changed the fast-read options of a bucket', {
     bucket: bucket.name,
@@ -40,16 +35,12 @@ export async function answerFastReads(parts: FastReadsParts, request: Request): 
 }
 
 export async function answerClusterLeases(
-  { clusterLease, isFinalized, logger }: FastReadsParts,
+  { clusterLease, logger }: FastReadsParts,
   { enabled, lease_ms: asked }: RequestOf<'AdminClusterLeases'>,
 ): Promise<ReplyOf<'AdminClusterLeases'>> {
   if (asked !== undefined && enabled !== true)
     throw invalidRequest('A lease duration applies only when leases are turned on. Set enabled, or omit it.');
   let leaseMs = await clusterLease.readMs();
-  if (enabled === true && !isFinalized())
-    throw invalidRequest(
-      'Read leases for the whole cluster need a finalized upgrade. Run "predastore upgrade finalize" first.',
-    );
   if (enabled !== undefined) {
     leaseMs = enabled ? (asked ?? FAST_READ_LIMITS.leaseMsDefault) : 0;
     await clusterLease.set(leaseMs);

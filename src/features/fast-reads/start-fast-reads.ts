@@ -1,8 +1,6 @@
 // Wires the admin operations for fast reads, and `--viperblock`.
 
-import { storageNodes } from '../../contracts/config/config.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { missingSupport } from '../../contracts/cluster-version.ts';
 import { answerClusterLeases, answerFastReads, type FastReadsParts } from './fast-reads-admin.ts';
 import { applyViperblockPreset } from './viperblock-preset.ts';
 import { supervise } from '../../base/platform/task.ts';
@@ -11,12 +9,10 @@ import { resultHandlers } from '../../s3/service/handler.ts';
 import type { Feature, FeatureContext } from '../feature.ts';
 
 export function startFastReads(node: FeatureContext, { clock, logger }: Runtime) {
-  const { config, metadata, ring } = node;
+  const { metadata } = node;
   const parts: FastReadsParts = {
     buckets: node.buckets,
-    missingSupport: () => missingSupport(metadata.members, [...ring.record.nodes, ...storageNodes(config)]),
     clusterLease: metadata.leases.cluster,
-    isFinalized: () => metadata.members.isFinalized,
     logger: logger.child({ part: 'fast-reads' }),
   };
   return {

@@ -50,8 +50,6 @@ async function tryToApply(parts: FastReadsParts): Promise<string | undefined> {
     reportStored(parts, stored);
     return undefined;
   }
-  const refusal = parts.missingSupport();
-  if (refusal !== undefined) return refusal;
   const outcome = await changeBucket(parts, bucket, (current) =>
     current.settings?.fastReads === undefined ? withSetting(current, 'fastReads', PRESET) : undefined,
   );

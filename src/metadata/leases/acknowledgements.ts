@@ -98,8 +98,7 @@ export class Acknowledgements {
     const { connection, self, view } = this.#parts;
     this.#completeTo = safe < applied ? NOTHING : applied;
     const startedAt = hasHolds ? this.#ownStart() : undefined;
-    // Nodes of earlier releases use leases without keeping the invariants.
-    if (startedAt === undefined || !view.decoded.isFinalized) return;
+    if (startedAt === undefined) return;
     this.#acknowledged = Math.max(this.#acknowledged, applied);
     NOTICE.announce(connection, self, { stream: view.stream, startedAt, position: applied });
     this.#confirm();

@@ -1,7 +1,6 @@
 // Finds the records that this node may serve without a read barrier: the current versions of keys with
 // leases, while its read lease is unexpired (docs/internals/decisions/0033-read-leases.md).
 
-import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
 import type { Versioned } from '../records/commits.ts';
@@ -35,8 +34,6 @@ export class LeasedRecords {
   readonly #parts: LeasedRecordsParts;
   readonly #lease: ReadLease;
   readonly #reads: CounterMetric;
-  /** Undefined until a read needs it, and again after every change of the members. */
-  #doAllMembersWait: boolean | undefined;
 
   constructor(parts: LeasedRecordsParts) {
     this.#parts = parts;
@@ -67,10 +64,6 @@ export class LeasedRecords {
     return { record: found.record, revision: found.revision, confirm };
   }
 
-  noteMemberChange(): void {
-    this.#doAllMembersWait = undefined;
-  }
-
   close(): void {
     this.#lease.close();
   }
@@ -80,19 +73,7 @@ export class LeasedRecords {
     const { applied, safe } = feed.start;
     // A view that has skipped messages may have the bucket's setting, and lack a change from before it.
     if (safe < applied || !isViewSound() || !acknowledgements.permitsLease(safe)) return false;
-    this.#doAllMembersWait ??= this.#checkMembers();
-    return this.#doAllMembersWait && this.#lease.covers(leaseMs, safe);
-  }
-
-  /** A node of an earlier release may have joined, or have been downgraded, since the setting was stored. */
-  #checkMembers(): boolean {
-    const { view, logger } = this.#parts;
-    const reason = missingSupport({
-      isFinalized: view.decoded.isFinalized,
-      list: () => view.decoded.nodes(),
-    });
-    if (reason !== undefined) logger.warn('write-once keys are read with a quorum', { reason });
-    return reason === undefined;
+    return this.#lease.covers(leaseMs, safe);
   }
 }
 

@@ -137,12 +137,12 @@ export class PeerProof {
   }
 
   #isPossible(nowMs: number): boolean {
-    const { disclosures, view, connection } = this.#parts;
+    const { disclosures, connection } = this.#parts;
     if (this.#isResting && (this.#openQueries > 0 || nowMs < this.#restsUntilMs)) return false;
     this.#isResting = false;
     const { others, answering, isAsked } = disclosures.roster;
     if (!isAsked || others.length > OTHERS_MAX || answering.length < others.length) return false;
-    return view.decoded.isFinalized && this.#isViewTrusted && connection.connected;
+    return this.#isViewTrusted && connection.connected;
   }
 
   async #lead(): Promise<number> {

@@ -5,8 +5,8 @@
 // limit (open-streams.ts).
 //
 // Invariants:
-//   H1. The limit is lifted only when every member supports that. Earlier releases refuse the stream from
-//       then on.
+//   H1. The limit is lifted only after the cluster version was raised. Until then a release may run that
+//       would refuse the stream.
 //   H2. From `completeFrom` on, only truncation removes a record of a bucket, an object or a snapshot. Other
 //       messages (barriers, guards, earlier records of KMS keys) may be purged, so sequences can have gaps.
 //   H3. If an operator lowers the limit, it is lifted again and `completeFrom` moves forward.
@@ -15,10 +15,8 @@
 //       a view instead.
 
 import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
-import { missingSupport } from '../../contracts/cluster-version.ts';
-import type { NodeRecord } from '../../contracts/records.ts';
+import { MINIMUM_VERSION } from '../../contracts/cluster-version.ts';
 import { messageOf } from '../../base/core/errors.ts';
-import type { NodeId } from '../../base/core/ids.ts';
 import { untilTickMs } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { Task } from '../../base/platform/task.ts';
@@ -33,13 +31,10 @@ const COMPLETE_INTERVAL_MS = 10_000;
 const REPLICA_UPDATE_MS = 1_000;
 
 interface HistoryParts extends Pick<Runtime, 'clock' | 'logger'> {
-  readonly self: NodeId;
   readonly admin: Pick<StreamAdmin, 'state' | 'lastState' | 'liftHistoryLimit' | 'recordCompleteFrom'>;
   readonly log: Pick<MetadataLog, 'mark'>;
   readonly view: Pick<View, 'decoded' | 'recordAt' | 'truncatedTo'>;
   readonly truncation: Pick<StreamTruncation, 'truncateThrough'>;
-  /** As of the local view. */
-  readonly members: () => readonly NodeRecord[];
   /** A read barrier. It rejects while the node is fenced. */
   readonly catchUp: () => Promise<unknown>;
 }
@@ -65,8 +60,7 @@ export class CompleteHistory {
 
   /** Why the change feed and snapshots cannot be used yet, with the remedy; undefined if they can. */
   problem(): string | undefined {
-    const outdated = this.#missingSupport();
-    if (outdated !== undefined || this.completeFrom() !== undefined) return outdated;
+    if (this.completeFrom() !== undefined) return undefined;
     const cause = this.#failure ?? 'The nodes are changing its settings. Try again in a few seconds.';
     return `The metadata stream does not keep every change yet. ${cause}`;
   }
@@ -106,12 +100,7 @@ export class CompleteHistory {
   }
 
   #isSupported(): boolean {
-    return this.#missingSupport([{ id: this.#parts.self }]) === undefined;
-  }
-
-  #missingSupport(required?: readonly { readonly id: NodeId }[]): string | undefined {
-    const { view, members } = this.#parts;
-    return missingSupport({ isFinalized: view.decoded.isFinalized, list: members }, required);
+    return this.#parts.view.decoded.clusterVersion >= MINIMUM_VERSION;
   }
 
   async #attempt(signal: AbortSignal): Promise<void> {
@@ -139,7 +128,7 @@ export class CompleteHistory {
     await admin.recordCompleteFrom(METADATA_STREAM, await log.mark());
     const completeFrom = (await admin.state(METADATA_STREAM))?.completeFrom;
     if (completeFrom !== undefined)
-      logger.info('the metadata stream keeps every change from now on, and earlier releases refuse it', {
+      logger.info('the metadata stream keeps every change from now on', {
         completeFrom,
       });
     return undefined;

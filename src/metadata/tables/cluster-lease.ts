@@ -64,7 +64,6 @@ export function clusterLease(parts: TableParts, holds: CommitHolds) {
     /** Includes every change that was acknowledged before the call. */
     readMs: async (): Promise<number> => usableMsOf((await stored.read())?.record),
 
-    /** The caller has checked that the upgrade is finalized. */
     set: async (leaseMs: number): Promise<void> => {
       let before: LeaseRecord | undefined;
       const write: typeof stored.write = (record, expected) => replace(before, record, expected);

@@ -20,7 +20,7 @@ const QUESTION = Buffer.from('created now');
 function bench(members = [member(1), member(2), member(3)]) {
   const clock = new TestClock();
   const state = { members, positions: { 2: 10, 3: 10 }, extent: 10, leaderQueries: 0, peerQueries: 0 };
-  const decoded = { nodes: () => state.members, isFinalized: true };
+  const decoded = { nodes: () => state.members };
   const view = { decoded, stream: 'created', fence: '', unusable: undefined };
   const feed = { position: 10, delivered: new RevisionWaiters(clock, 10), followers: new Set() };
   const hasReached = async (node, sequence) => state.positions[node] >= sequence;
@@ -101,7 +101,6 @@ test('a read that learns of a new member asks the leader', async () => {
 test.each([
   ['a member lacks the capability', [member(1), member(2, [])], () => undefined],
   ['there are six members', [1, 2, 3, 4, 5, 6].map((id) => member(id)), () => undefined],
-  ['the upgrade is not finalized', undefined, (view) => (view.decoded.isFinalized = false)],
   ['the node is fenced', undefined, (view) => (view.fence = 'recreated')],
 ])('only the leader is asked if %s', async (_, members, change) => {
   const { state, view, proof } = await serving(members);

@@ -1,7 +1,6 @@
 // When a node may read under its lease, and which replies wait for the leases of other nodes.
 
 import { readFileSync } from 'node:fs';
-import { CLUSTER_VERSION, VERSION_3_CAPABILITIES } from '../../../src/contracts/cluster-version.ts';
 import { beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { S3Error } from '../../../src/contracts/s3-errors.ts';
 import { PredastoreError } from '../../../src/base/core/errors.ts';
@@ -63,10 +62,8 @@ const member = (id, startedAt = STARTED) => [
     port: id,
     peerId: 'p',
     startedAt,
-    capabilities: VERSION_3_CAPABILITIES,
   }),
 ];
-const FINALIZED = [subjects.VERSION_SUBJECT, encodeRecord({ v: 1, version: CLUSTER_VERSION })];
 
 function acknowledge(id, changed = {}) {
   const notice = { stream: view.stream, startedAt: STARTED, position: feed.position, ...changed };
@@ -157,16 +154,6 @@ describe('a read', () => {
     isViewSound = true;
     deliver([object('state', OBJECT)], { skipped: 1, isSafe: false });
     expect(isLeased()).toBe(false);
-  });
-
-  test('has no lease while a member runs a release that does not wait', async () => {
-    const node = { v: 1, id: 4, host: 'h', port: 1, peerId: 'p', startedAt: '2026-01-02T03:04:05.678Z' };
-    await takeLease();
-    for (const capabilities of [undefined, VERSION_3_CAPABILITIES]) {
-      deliver([[subjects.nodeSubject(4), encodeRecord({ ...node, capabilities })]]);
-      records.noteMemberChange();
-      expect(isLeased()).toBe(capabilities !== undefined);
-    }
   });
 
   test('keeps the lease renewed for some seconds, and then the node is idle', async () => {
@@ -271,17 +258,10 @@ describe('acknowledgements', () => {
   const acknowledgeAll = () => [2, 3].map((id) => acknowledge(id));
   const isLeased = () => records.find('disks', 'chunks/1') !== undefined;
 
-  test('are neither sent nor used before the upgrade is finalized', async () => {
-    await clock.advance(SETTLE_MS);
-    change();
-    acknowledgeAll();
-    expect([holds.isHolding, connection.publish.mock.calls]).toEqual([true, []]);
-  });
-
-  describe('in a finalized cluster', () => {
+  describe('once the members have settled', () => {
     beforeEach(async () => {
-      deliver([FINALIZED]);
       await clock.advance(SETTLE_MS);
+      connection.publish.mockClear();
     });
 
     test('end a hold when the last member has the change', async () => {

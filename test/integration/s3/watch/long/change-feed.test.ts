@@ -17,7 +17,7 @@ import { noMetrics } from '../../../../../src/base/platform/metrics.ts';
 import { ChangeFeed } from '../../../../../src/s3/watch/change-feed.ts';
 import { PositionTokens } from '../../../../../src/s3/watch/position-tokens.ts';
 import { ListingMirror } from '../../../../support/listing-mirror.ts';
-import { MetadataPlanes, removeClusterVersion } from '../../../../support/metadata-planes.ts';
+import { MetadataPlanes } from '../../../../support/metadata-planes.ts';
 import { someObject } from '../../../../support/sample-records.ts';
 import { startNats } from '../../../../support/nats-server.ts';
 import { ObjectBench } from '../../../../support/object-bench.ts';
@@ -484,12 +484,4 @@ describe('the iterators of the client', () => {
     for await (const { Type } of client.listAndWatch({ Bucket, Since })) if (types.push(Type) === 3) break;
     expect(types).toEqual(['reset', 'put', 'progress']);
   });
-});
-
-test('while a node is not upgraded, a poll is refused with the remedy', async () => {
-  const { Bucket } = await newBucket();
-  await removeClusterVersion({ plane, bus });
-  await plane.members.register(member(2, undefined));
-  const { code, message } = await node.bench.refusal('Watch', { Bucket });
-  expect([code, message]).toEqual(['ServiceUnavailable', expect.stringMatching(/upgrade/i)]);
 });
