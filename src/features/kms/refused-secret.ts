@@ -10,7 +10,6 @@ import { messageOf } from '../../base/core/errors.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import { count, fields, firstVersion, parsed, text } from '../../contracts/stored-fields.ts';
 
 /** By default, Vault forgets failed logins after 15 minutes without one. */
@@ -20,7 +19,6 @@ const refusalFields = fields({ v: firstVersion, sha256: text, atMs: count }, {})
 
 export interface RefusedSecretParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly directory: string;
-  readonly members: { readonly clusterVersion: number };
 }
 
 export class RefusedSecret {
@@ -42,8 +40,7 @@ export class RefusedSecret {
   }
 
   async note(roleId: string, secretId: string): Promise<void> {
-    const { members, clock } = this.#parts;
-    if (members.clusterVersion < VERSION_6) return;
+    const { clock } = this.#parts;
     const refusal = { v: 1, sha256: digestOf(roleId, secretId), atMs: Math.floor(clock.nowMs()) };
     await replaceFile(this.#path, JSON.stringify(refusal), PRIVATE_MODE).catch((error: unknown) =>
       this.#warn(error),

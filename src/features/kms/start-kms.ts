@@ -1,7 +1,6 @@
 // Starts the KMS keys, handles their admin operations, and reports unreadable keys and the state of Vault.
 
 import { natsNodes, storageNodes } from '../../contracts/config/config.ts';
-import { KEY_COPIES_CAPABILITY, VERSION_5 } from '../../contracts/cluster-version.ts';
 import { KeyFiles } from '../../objects/recovery/key-files.ts';
 import { highestParity } from '../../storage/placement/wanted-layout.ts';
 import { DiskCipher } from '../../storage/disks/disk-cipher.ts';
@@ -30,7 +29,7 @@ export function startKms(node: MetadataContext, { clock, random, logger, metrics
     config.vault &&
     new VaultTransit(config.vault, {
       ...runtime,
-      refused: new RefusedSecret({ ...runtime, directory: directory.path, members: metadata.members }),
+      refused: new RefusedSecret({ ...runtime, directory: directory.path }),
       sample: () => vaultSample(metadata.kmsKeys.unordered()),
     });
   const copies = keyCopiesOf(node, runtime);
@@ -84,10 +83,6 @@ function keyCopiesOf(
   { config, self, bus, metadata, directory, untilMirrored, keyDisks, clusterKey }: MetadataContext,
   { clock, logger, random }: Runtime,
 ): KeyCopies {
-  const keepsCopies = (node: number): boolean =>
-    metadata.members
-      .list()
-      .every(({ id, capabilities = [] }) => id !== node || capabilities.includes(KEY_COPIES_CAPABILITY));
   return new KeyCopies({
     ...{ self, clock, logger, untilMirrored },
     connection: bus.control,
@@ -96,14 +91,12 @@ function keyCopiesOf(
       home: new KeyFiles(directory.path, self, logger),
       onDisks: new DiskKeyFiles(new DiskCipher(clusterKey), random),
       disks: keyDisks,
-      mayCreate: () => metadata.members.clusterVersion >= VERSION_5,
       logger,
     }),
     nodes: () =>
       storageNodes(config).map(({ id, storage }) => ({
         id,
         host: storage.host,
-        keepsCopies: keepsCopies(id),
       })),
     parity: () => highestParity(config),
   });

@@ -39,8 +39,6 @@ type Keys = readonly KmsKeyRecord[];
 export interface CopyHolder {
   readonly id: NodeId;
   readonly host: string;
-  /** False for a node that has last run an earlier release. */
-  readonly keepsCopies: boolean;
 }
 
 export interface KeyCopiesParts extends Pick<Runtime, 'clock' | 'logger'> {
@@ -122,7 +120,7 @@ export class KeyCopies {
     const silent = asked.filter((_, at) => answers[at] === undefined);
     const copies = answers.flatMap((answer) => answer ?? []);
     const wanted = restoredKey(keys.get(id), copies);
-    const hasMajority = asked.length - silent.length > silent.filter(({ keepsCopies }) => keepsCopies).length;
+    const hasMajority = asked.length - silent.length > silent.length;
     if (wanted !== undefined && hasMajority) await this.#writeBack(wanted, copies);
     return {
       copies: liveCopies(copies),
@@ -156,7 +154,7 @@ export class KeyCopies {
 
   /** While machines are down, fewer copies must do, as fewer shards do for an upload. */
   async #spread(key: KmsKeyRecord): Promise<void> {
-    const nodes = this.#parts.nodes().filter(({ keepsCopies }) => keepsCopies);
+    const nodes = this.#parts.nodes();
     const machines = new Set(nodes.map(({ host }) => host)).size;
     const wanted = this.#parts.parity() + 1;
     const holders = new Set<string>();

@@ -1,8 +1,6 @@
 // Keeps the key files of the data directory and those of the node's other disks the same.
 //
-// Invariants:
-//   1. A change starts from what all of them have, so any one of them restores the others.
-//   2. A disk gets a new file only from cluster version 5 on, because earlier releases would not erase it.
+// Invariant: a change starts from what all of them have, so any one of them restores the others.
 
 import { messageOf } from '../../../base/core/errors.ts';
 import type { Logger } from '../../../base/platform/log.ts';
@@ -18,7 +16,6 @@ interface NodeKeyFilesParts {
   readonly home: KeyFiles;
   readonly onDisks: DiskKeyFiles;
   readonly disks: () => readonly KeyDisk[];
-  readonly mayCreate: () => boolean;
   readonly logger: Logger;
 }
 
@@ -43,8 +40,10 @@ export class NodeKeyFiles {
 
   /** Changes whenever a disk may lack files, or have further ones. */
   get places(): string {
-    const { disks, mayCreate } = this.#parts;
-    return [mayCreate(), ...disks().map((disk) => isUsable(disk) && disk.id)].join();
+    return this.#parts
+      .disks()
+      .map((disk) => isUsable(disk) && disk.id)
+      .join();
   }
 
   async names(): Promise<readonly string[]> {
@@ -66,7 +65,7 @@ export class NodeKeyFiles {
   }
 
   async #change(name: string, changed: (keys: Keys) => Keys): Promise<Changed> {
-    const { home, onDisks, disks, mayCreate } = this.#parts;
+    const { home, onDisks, disks } = this.#parts;
     const found = await this.#onEach(disks(), (disk) => onDisks.read(disk, name));
     const lines = new Set([...found.values()].flatMap((text = '') => text.split('\n').filter(Boolean)));
     const others = [...lines].map((line) => decodeKmsKey(Buffer.from(line)));
@@ -74,8 +73,7 @@ export class NodeKeyFiles {
     const text = keys.map((key) => JSON.stringify(key)).join('\n');
     const written = await this.#onEach([...found.keys()], async (disk) => {
       const before = found.get(disk);
-      if (before === undefined ? mayCreate() && text !== '' : before !== text)
-        await onDisks.write(disk, name, text);
+      if (before === undefined ? text !== '' : before !== text) await onDisks.write(disk, name, text);
     });
     return { keys, skipped: disks().flatMap((disk) => (written.has(disk) ? [] : disk.id)) };
   }

@@ -99,13 +99,13 @@ let transit;
 function transitWith(
   settings = {},
   sample,
-  { home = mkdtempSync(join(directory, 'node-')), clock = new TestClock(), clusterVersion = 6 } = {},
+  { home = mkdtempSync(join(directory, 'node-')), clock = new TestClock() } = {},
 ) {
   const login = { kind: 'token', file: secretFile };
   const config = { address, redirectAddresses: [], login, mount: 'transit', timeoutMs: 5_000, ...settings };
   const gauges = new Map();
   const runtime = { clock, logger: silentLogger };
-  const refused = new RefusedSecret({ ...runtime, directory: home, members: { clusterVersion } });
+  const refused = new RefusedSecret({ ...runtime, directory: home });
   const metrics = { gauge: (name) => ({ set: (value) => gauges.set(name, value) }) };
   return {
     client: new VaultTransit(config, { ...runtime, refused, metrics, sample: () => sample }),
@@ -304,28 +304,22 @@ test('a refused secret id is an outage, and is repeated only after an hour or wh
   await expect(client.wrap('tenant', master)).resolves.toMatch(/^vault:v1:/);
 });
 
-test.each([
-  [6, 2],
-  [5, 30],
-])(
-  'at cluster version %i, 30 restarts with a refused secret id cause %i logins',
-  async (clusterVersion, count) => {
-    const secretIdFile = join(directory, 'secret-id');
-    writeFileSync(secretIdFile, 'old', { mode: 0o600 });
-    const node = { home: mkdtempSync(join(directory, 'node-')), clock: new TestClock(), clusterVersion };
-    const restart = () =>
-      transitWith({ login: { ...appRole, secretIdFile } }, undefined, node).client.wrap('tenant', master);
-    mood = 'refusing logins';
-    for (let minute = 0; minute < 30; minute += 1) {
-      await expect(restart()).rejects.toMatchObject({ code: 'peer-unreachable' });
-      await node.clock.advance(60_000);
-    }
-    expect(logins).toBe(count);
-    mood = 'well';
-    writeFileSync(secretIdFile, 'new');
-    await expect(restart()).resolves.toMatch(/^vault:v1:/);
-  },
-);
+test('30 restarts with a refused secret id cause few logins', async () => {
+  const secretIdFile = join(directory, 'secret-id');
+  writeFileSync(secretIdFile, 'old', { mode: 0o600 });
+  const node = { home: mkdtempSync(join(directory, 'node-')), clock: new TestClock() };
+  const restart = () =>
+    transitWith({ login: { ...appRole, secretIdFile } }, undefined, node).client.wrap('tenant', master);
+  mood = 'refusing logins';
+  for (let minute = 0; minute < 30; minute += 1) {
+    await expect(restart()).rejects.toMatchObject({ code: 'peer-unreachable' });
+    await node.clock.advance(60_000);
+  }
+  expect(logins).toBe(2);
+  mood = 'well';
+  writeFileSync(secretIdFile, 'new');
+  await expect(restart()).resolves.toMatch(/^vault:v1:/);
+});
 
 test('the sample of a refusal is readable, and a wrong clock does not prolong its pause', async () => {
   const pauseAt = (nowMs) =>

@@ -56,7 +56,6 @@ function start(self) {
     home,
     onDisks,
     disks: () => (self === 1 ? disks : []),
-    mayCreate: () => true,
     logger,
   });
   const cluster = { nodes: () => holders, parity: () => 2, untilMirrored: async () => {} };
@@ -87,7 +86,7 @@ function markDeleted({ id, record }) {
 beforeEach(() => {
   [root, metadata, nodes, servers] = [mkdtempSync(join(tmpdir(), 'key-copies-')), kmsNodes(), {}, new Map()];
   disks = [];
-  holders = [1, 2, 3].map((id) => ({ id, host: `host-${id}`, keepsCopies: true }));
+  holders = [1, 2, 3].map((id) => ({ id, host: `host-${id}` }));
   for (const { id } of holders) start(id);
 });
 
@@ -192,12 +191,6 @@ test('nothing is encrypted while most machines cannot store the secret', async (
   await expect(encrypt()).rejects.toMatchObject({ code: 'ServiceUnavailable' });
   start(2);
   expect(await secretsOn(2, (await encrypt()).id)).toHaveLength(1);
-});
-
-test('the first upgraded node encrypts', async () => {
-  await stop(2, 3);
-  for (const holder of holders.slice(1)) holder.keepsCopies = false;
-  expect(await secretsOn(1, (await encrypt()).id)).toHaveLength(1);
 });
 
 test('an erased key does not return from a node that was down, or from an old backup', async () => {
