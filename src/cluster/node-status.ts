@@ -211,8 +211,10 @@ const NATIVE_CORE: StatusFields = {
 function releaseOf({ metadata, traffic }: StatusSources): StatusFields {
   const nodes = [...(traffic?.earlierNodes ?? [])];
   const earlier = nodes.length > 0 && { earlier_nodes: nodes };
-  const finalized = metadata.members.isFinalized && { cluster_version: metadata.members.clusterVersion };
-  return { ...RUNNING_RELEASE, cluster_version_max: CLUSTER_VERSION, ...finalized, ...earlier };
+  const { clusterVersion } = metadata.members;
+  // A fenced node may not have raised the version.
+  const stored = clusterVersion > 0 && { cluster_version: clusterVersion };
+  return { ...RUNNING_RELEASE, cluster_version_max: CLUSTER_VERSION, ...stored, ...earlier };
 }
 
 function conflictsOf({ layout, metadata }: StatusSources): StatusFields {

@@ -5,9 +5,7 @@
 //   1. A report never changes the entry of a node with shards or a NATS server, or brings back a removed id.
 //   2. A report does not make the record newer, because this node's copy may be outdated (cluster-layout.ts).
 //      A gateway that a newer record lacks announces itself again.
-//   3. No report changes the record before the upgrade is finalized. Nodes of earlier releases refuse every
-//      change of the metadata members while the record lists a node without storage.
-//   4. Several nodes may answer one report. Only the first of them changes the record.
+//   3. Several nodes may answer one report. Only the first of them changes the record.
 
 import type { MemberTable } from '../../metadata/tables/member-table.ts';
 import type { BusConnection } from '../../net/bus/connection.ts';
@@ -38,7 +36,7 @@ type Entry = NonNullable<ReplyOf<'AdminMembership'>['gateways']>[number];
 
 interface RegistryParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly layout: ClusterLayout;
-  readonly members: Pick<MemberTable, 'list' | 'ring' | 'isFinalized'>;
+  readonly members: Pick<MemberTable, 'list' | 'ring'>;
   /** Rejects with `invalid-config` if a join token has given the id to another machine. */
   readonly requireUnreservedId: (id: NodeId, peerId: string) => Promise<void>;
 }
@@ -137,11 +135,10 @@ export class GatewayRegistry {
 
   /** Resolves with the reason if it refuses. Without a record, the files describe the cluster. */
   async #enter({ machine: { id, host, s3Port }, peerId }: GatewayReport): Promise<string | undefined> {
-    const { layout, members, requireUnreservedId, logger } = this.#parts;
+    const { layout, requireUnreservedId, logger } = this.#parts;
     const machine = withoutUndefined({ id, host, s3Port });
     if (layout.record === undefined || withGateway(layout.record, machine) === layout.record)
       return undefined;
-    if (!members.isFinalized) return 'the upgrade is not finalized. Run "predastore upgrade finalize"';
     try {
       await requireUnreservedId(id, peerId);
     } catch (error) {

@@ -4,7 +4,6 @@
 //   1. The step is cancelled only while the metadata has not moved, so the old store has every record.
 //   2. The record is written last. Until then, a start repeats the step.
 //   3. The record keeps `carriedFrom`, because one without it never replaces one with it (cluster-layout.ts).
-//   4. Only a finalized cluster gets such a record, because release 0.3.0 would set the only metadata aside.
 
 import { readdir, rename, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -15,13 +14,11 @@ import { invalidConfig } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
-import { View } from '../../metadata/view/view.ts';
 import { discardCarriedStreams } from '../nats-server/carried-streams.ts';
 import { natsStoreOf } from '../nats-server/nats-conf.ts';
 import { isSingleServerStore } from '../nats-server/single-server-store.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { systemFiles } from '../../base/platform/files.ts';
-import { silentLogger } from '../../base/platform/log.ts';
 import { writeLayoutCopy } from '../layout/layout-copy.ts';
 import { memberStateOf } from './member-plan.ts';
 import { nextChangeTime } from '../layout/machines.ts';
@@ -39,7 +36,6 @@ export async function cancelForming(
   directory: DataDirectory,
   clock: Clock,
 ): Promise<readonly number[]> {
-  await requireFinalized(directory, clock);
   await putSingleStoreBack(directory, clock);
   await discardCarriedStreams(directory.nats);
   await rm(directory.restoreMarker, { force: true });
@@ -56,19 +52,6 @@ export async function cancelForming(
     metadata: { ...state, excluded: [...state.excluded, ...adding] },
   });
   return adding;
-}
-
-async function requireFinalized(directory: DataDirectory, clock: Clock): Promise<void> {
-  const view = await View.open({ directory: directory.view, clock, logger: silentLogger });
-  try {
-    if (view.decoded.isFinalized) return;
-  } finally {
-    await view.close();
-  }
-  throw invalidConfig(
-    'the step to three metadata members cannot be cancelled, because the upgrade is not finalized and the earlier release would not find the metadata afterwards. ' +
-      'Start one of the new members and this node, so that the step finishes.',
-  );
 }
 
 async function putSingleStoreBack({ nats }: DataDirectory, clock: Clock): Promise<void> {

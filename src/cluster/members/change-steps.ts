@@ -18,7 +18,7 @@ import { withoutUndefined } from '../../contracts/config/schema.ts';
 import type { MemberChange } from '../../contracts/metadata-members.ts';
 import { nodeList } from '../health/phrases.ts';
 import { natsServerName } from '../nats-server/nats-conf.ts';
-import { ownStreams } from '../nats-server/nats-permissions.ts';
+import { OWN_STREAMS } from '../nats-server/nats-permissions.ts';
 import { describeBlockedRoutes } from '../nats-server/port-probes.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
@@ -36,7 +36,6 @@ export interface StepParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly layout: ClusterLayout;
   readonly streams: StreamAdmin;
   readonly servers: ServerAdmin;
-  readonly isFinalized: boolean;
 }
 
 /** What the change waits for; undefined if the step is done. */
@@ -65,12 +64,12 @@ export async function advanceChange(parts: StepParts, change: MemberChange): Pro
 }
 
 /** JetStream replaces a lost replica only on a server with the tag, and the tag names the old members. */
-async function dropPlacements({ streams, isFinalized }: StepParts): Promise<void> {
+async function dropPlacements({ streams }: StepParts): Promise<void> {
   const drop = async (stream: string): Promise<void> => {
     const state = await streams.look(stream);
     if (typeof state !== 'string' && state.isPlaced) await streams.dropPlacement(stream);
   };
-  await Promise.all(ownStreams(isFinalized).map(drop));
+  await Promise.all(OWN_STREAMS.map(drop));
 }
 
 /** The number of replicas changes only while all of them follow, so that still needs the missing members. */
@@ -82,7 +81,7 @@ async function finishWithout(
   const { layout, streams } = parts;
   const members = natsNodes(layout.config);
   const running = members.filter((node) => !missing.includes(node)).map(natsServerName);
-  for (const stream of ownStreams(parts.isFinalized)) {
+  for (const stream of OWN_STREAMS) {
     const state = await streams.state(stream);
     if (state === undefined) continue;
     const { configured } = state.replicas;
@@ -104,9 +103,7 @@ async function advanceStreams(
   change: MemberChange,
   leaving: NatsNode | undefined,
 ): Promise<Waiting> {
-  const steps = await Promise.all(
-    ownStreams(parts.isFinalized).map((stream) => advanceStream(parts, stream, leaving)),
-  );
+  const steps = await Promise.all(OWN_STREAMS.map((stream) => advanceStream(parts, stream, leaving)));
   const waiting = steps.find((step) => step !== undefined);
   if (waiting !== undefined) return waiting;
   return editChange(parts.layout, change, leaving && { ...change, evicting: leaving.id });

@@ -204,12 +204,10 @@ export class MetadataMembers {
     const { change } = memberStateOf(layout.record);
     if (change === undefined) return this.#changeAutomatically();
     if (system === undefined) return IDLE_MS;
-    const { isFinalized } = this.#parts.metadata.members;
     const parts = {
       layout,
       streams: this.#streams,
       servers: new ServerAdmin(system),
-      isFinalized,
       ...runtime,
     };
     this.#waitFor(await advanceChange(parts, change));

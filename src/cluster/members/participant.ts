@@ -1,11 +1,10 @@
 // This node's part in a change of the metadata members that any node coordinates. It answers the requests of
 // member-peers.ts, and keeps step with the other nodes during the restart that local-role.ts describes.
 
-import { isIPv6 } from 'node:net';
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { natsNodes, storageNodes } from '../../contracts/config/config.ts';
 import { present } from '../../base/core/assert.ts';
-import { invalidConfig, messageOf, PredastoreError } from '../../base/core/errors.ts';
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { RequestGate } from '../../s3/gateway/request-gate.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
@@ -21,7 +20,6 @@ import {
 } from './member-peers.ts';
 import type { KeeperParts, ServerKeeper } from './server-keeper.ts';
 import { RefusedConfiguration } from '../nats-server/server-program.ts';
-import { VERSION_6 } from '../../contracts/cluster-version.ts';
 
 export const PAUSE_DRAIN_MS = 5_000;
 /** A pause ends by itself after this, because its coordinator may have died. */
@@ -165,11 +163,6 @@ export class Participant implements PeerHandler {
     const own = layout.file.nodes.find(({ id }) => id === layout.self)?.natsServer;
     const { host, port, clusterPort } = own ?? { ...proposed, host: layout.node.host };
     const ports = { host, port, clusterPort };
-    // Releases up to 0.8.0 would write a nats.conf that does not parse, and their servers would stop.
-    if (isIPv6(host) && (this.metadata?.members.clusterVersion ?? 0) < VERSION_6)
-      throw invalidConfig(
-        'its IPv6 address needs this release on every node, and "predastore upgrade finalize"',
-      );
     await keeper.prepare(ports, async () => {
       const members = natsNodes(layout.config);
       for (const { id } of members) {

@@ -46,11 +46,6 @@ export const OWN_STREAMS = [
   'S3_WEBHOOKS',
 ];
 
-/** Servers of earlier releases deny questions about the stream that exists only after `upgrade finalize`. */
-export function ownStreams(isFinalized: boolean): readonly string[] {
-  return OWN_STREAMS.filter((stream) => isFinalized || stream !== TOKEN_STREAM);
-}
-
 const IAM_STREAMS = Object.values(IAM_BUCKETS).map((bucket) => `KV_${bucket}`);
 /** Operations and their old names, discovery, and the pieces of body streams. */
 const CALLS = ['s3.*', 's3.multipart.*', 's3.io.>', '$SRV.>'];

@@ -37,7 +37,7 @@ interface Answer {
 
 interface AdminParts {
   readonly layout: ClusterLayout;
-  readonly members: Pick<MemberTable, 'list' | 'ring' | 'isFinalized' | 'readCluster'>;
+  readonly members: Pick<MemberTable, 'list' | 'ring' | 'readCluster'>;
   readonly connection: Pick<BusConnection, 'ask'>;
   readonly logger: Logger;
 }
@@ -90,11 +90,7 @@ class SettingsAdmin {
   }
 
   #requireStorable(): void {
-    const { layout, members } = this.#parts;
-    if (!members.isFinalized)
-      throw invalidRequest(
-        'the upgrade is not finalized, and earlier releases would ignore the setting. Upgrade every node and run "predastore upgrade finalize", or edit the configuration files.',
-      );
+    const { layout } = this.#parts;
     // The first record would also fix the list of machines, which Spinifex changes by rewriting its file.
     if (layout.file.hostEntries && layout.record === undefined)
       throw invalidRequest(

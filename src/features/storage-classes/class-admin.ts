@@ -67,10 +67,6 @@ export async function answerClasses(parts: ClassAdminParts, request: Request): P
 async function act(parts: ClassAdminParts, request: Request): Promise<Outcome> {
   const { action, name } = request;
   if (action === undefined) return {};
-  if (name !== undefined && !parts.metadata.members.isFinalized)
-    throw invalidRequest(
-      'Storage classes need a finalized upgrade. Run "predastore upgrade finalize" first.',
-    );
   if (action === 'default') return { default_class: await bucketDefault(parts, request) };
   if (name === undefined) throw invalidRequest(`The action ${action} needs name.`);
   if (action === 'apply') return { change: await apply(parts, name) };

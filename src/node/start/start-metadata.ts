@@ -25,7 +25,7 @@ import type { Logger } from '../../base/platform/log.ts';
 import { supervise } from '../../base/platform/task.ts';
 import { discardCarriedStreams, restoreCarriedStreams } from '../../cluster/nats-server/carried-streams.ts';
 import { storageOfServers, syncsEveryWrite } from '../../cluster/nats-server/nats-monitor.ts';
-import { ownStreams } from '../../cluster/nats-server/nats-permissions.ts';
+import { OWN_STREAMS } from '../../cluster/nats-server/nats-permissions.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { natsServers, replicaNotices, streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
 import { BACKLOG_STREAM } from '../../features/webhooks/backlog-stream.ts';
@@ -126,9 +126,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
   await migrateOrClose(plan, plane, runtime);
   // External NATS servers need to grant access to a later stream only once it can exist.
   const streams = (): readonly string[] =>
-    ownStreams(plane.members.isFinalized).filter(
-      (stream) => stream !== BACKLOG_STREAM || plane.records(WEBHOOKS).list().length > 0,
-    );
+    OWN_STREAMS.filter((stream) => stream !== BACKLOG_STREAM || plane.records(WEBHOOKS).list().length > 0);
   const kept = { ...plan, streams, pace: plane.pace };
   if (streamReplicas(config) > 1)
     supervise(keepStreamReplicas(kept, runtime), runtime.logger, 'keeping stream replicas');

@@ -39,7 +39,6 @@ beforeAll(async () => {
 [vault]\naddress = "http://127.0.0.1:${vault.address().port}"\ntoken_file = "${join(secrets, 'token')}"\n`;
   cluster = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0, config });
   await receiver.start();
-  await predastore('upgrade finalize');
   terminal = terminalOf(cluster);
   s3 = overHttp(cluster, TEST_CREDENTIALS);
 });

@@ -1,19 +1,15 @@
 // The remedies that concern the release of a node work as they are printed. A checkout has no earlier
 // release, so the reports of a real node stand in for those of one, without the fields that it lacks.
 
-import { cp, readFile, symlink, writeFile } from 'node:fs/promises';
+import { cp, symlink, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { ListBucketsCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { nativeCore, platformName } from '../../../src/base/native/addon.ts';
 import { reachabilityOf } from '../../../src/cluster/health/reachability.ts';
 import { shardStateOf } from '../../../src/cluster/health/shard-state.ts';
 import { refusalOf } from '../../../src/cluster/reencoding/cluster-checks.ts';
-import { METADATA_STREAM, VERSION_SUBJECT } from '../../../src/metadata/subjects.ts';
-import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
 import { clusterAccess } from '../../../src/tools/cli/commands/cluster-access.ts';
 import { NodeCalls } from '../../../src/tools/cli/commands/node-calls.ts';
-import { nodeBusOf } from '../../support/cluster.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
 import { ringWith } from '../../support/placement.ts';
 import { followRemedy } from '../../support/remedies.ts';
@@ -84,23 +80,6 @@ test('a release that does not report its disk space', async () => {
     earlier = {};
   });
   expect(await report()).toBe('');
-});
-
-test('a gateway that gets another port before the upgrade is finalized', async () => {
-  const gateway = machines.add();
-  await gateway.join(machine, '--no-storage');
-  await gateway.stop();
-  // Earlier releases have no version record.
-  const bus = await nodeBusOf(access());
-  const deletion = { subject: VERSION_SUBJECT, payload: new Uint8Array(), messageId: 'deletion' };
-  await new StreamClient(bus.control, METADATA_STREAM).append(deletion, 5_000).finally(() => bus.close());
-  const file = join(gateway.configDir, 'cluster.toml');
-  await writeFile(file, (await readFile(file, 'utf8')).replaceAll('port = 8443', 'port = 8444'));
-  await gateway.launch();
-  await followRemedy(gateway, 'status', 'the upgrade is not finalized. Run', ({ run }) =>
-    run('predastore upgrade finalize'),
-  );
-  expect((await gateway.s3(8).send(new ListBucketsCommand())).Buckets).toEqual([]);
 });
 
 testWithCore('a clone whose native core is damaged', async () => {

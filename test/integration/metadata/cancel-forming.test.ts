@@ -1,4 +1,4 @@
-// The step to three metadata members is cancelled only when no node can go back to 4a6b62f.
+// The step to three metadata members can be cancelled.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
@@ -9,7 +9,7 @@ import { cancelForming } from '../../../src/cluster/members/cancel-forming.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
 import { dataDirectoryOf } from '../../../src/storage/data-directory/data-directory.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
-import { MetadataPlanes, removeClusterVersion } from '../../support/metadata-planes.ts';
+import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
 
 const { record } = JSON.parse(readFileSync('test/golden/metadata-members/cluster.json', 'utf8'));
@@ -39,13 +39,7 @@ async function cancel() {
 
 const files = () => [layoutCopyFile(directory), directory.restoreMarker].map((path) => existsSync(path));
 
-test('a finalized cluster goes back to one member', async () => {
+test('a cluster goes back to one member', async () => {
   expect(await cancel()).toEqual([2, 3]);
   expect(files()).toEqual([true, false]);
-});
-
-test('a cluster that is not finalized is refused, and nothing changes', async () => {
-  await removeClusterVersion(opened);
-  await expect(cancel()).rejects.toThrow(/not finalized.*Start one of the new members/);
-  expect(files()).toEqual([false, true]);
 });

@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { advanceChange, type StepParts } from '../../../src/cluster/members/change-steps.ts';
-import { ownStreams } from '../../../src/cluster/nats-server/nats-permissions.ts';
+import { OWN_STREAMS } from '../../../src/cluster/nats-server/nats-permissions.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 
 const since = '2026-01-01T00:00:00.000Z';
@@ -49,7 +49,6 @@ async function stepWith(differences: Partial<typeof REPLACED>, others = {}) {
     },
     clock: { nowMs: () => Date.parse(since) },
     logger: silentLogger,
-    isFinalized: false,
   };
   const waiting = await advanceChange(parts as unknown as StepParts, change);
   return { waiting, change: layout.record.metadata.change, unplaced };
@@ -89,7 +88,5 @@ test.each([
 test('streams lose their placement before a lost member is removed', async () => {
   const change = { ...REPLACED.change, removing: [1] };
   const step = await stepWith({ members: [1, 2, 3, 4, 5, 6], down: [1, 2], change, isPlaced: true });
-  expect(step).toMatchObject({ change: { evicting: 1 }, unplaced: ownStreams(false) });
-  // The upgrade is not finalized, so a server of an earlier release may be the one that is asked.
-  expect(step.unplaced).not.toContain('KV_s3_tokens');
+  expect(step).toMatchObject({ change: { evicting: 1 }, unplaced: OWN_STREAMS });
 });

@@ -34,7 +34,7 @@ describe('the registry', () => {
       },
       change: async (edit) => (layout.record = edit(layout.record)),
     };
-    members = { list: () => [], isFinalized: true };
+    members = { list: () => [] };
     clock = new TestClock({ startMs: 1_000_000 });
     const requireUnreservedId = async (id) => {
       if (id === 4) throw new PredastoreError('invalid-config', 'id 4 is reserved');
@@ -58,12 +58,6 @@ describe('the registry', () => {
     await Promise.all([1, 2, 3].map(() => new GatewayRegistry(parts).answer(reportOf(2))));
     expect(layout.record.machines).toEqual([FIRST, machineOf(2)]);
     expect(logger.info).toHaveBeenCalledTimes(1);
-  });
-
-  test('leaves the record alone before the upgrade is finalized', async () => {
-    members.isFinalized = false;
-    expect(await registry.answer(reportOf(2))).toEqual({ problem: expect.stringMatching(/not finalized/) });
-    expect(layout.record.machines).toEqual([FIRST]);
   });
 
   test.each([

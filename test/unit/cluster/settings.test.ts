@@ -216,11 +216,13 @@ describe('the files of two nodes', () => {
   });
 });
 
-test.each([
-  ['before the upgrade is finalized', false, false, /upgrade finalize/],
-  ['while the files of Spinifex describe the cluster', true, true, /extra\.toml/],
-])('nothing is stored %s', async (_, isFinalized, hostEntries, message) => {
-  const members = { isFinalized, readCluster: async () => undefined };
-  const admin = settingsHandlers({ layout: { file: { hostEntries } }, members }, { logger: silentLogger });
-  await expect(admin.AdminChangeSetting({ key: 'repair.workers', value: '3' })).rejects.toThrow(message);
+test('nothing is stored while the files of Spinifex describe the cluster', async () => {
+  const members = { readCluster: async () => undefined };
+  const admin = settingsHandlers(
+    { layout: { file: { hostEntries: true } }, members },
+    { logger: silentLogger },
+  );
+  await expect(admin.AdminChangeSetting({ key: 'repair.workers', value: '3' })).rejects.toThrow(
+    /extra\.toml/,
+  );
 });

@@ -1,4 +1,4 @@
-// When `class apply` changes nothing: before the upgrade is finalized, while counting, and without room.
+// When `class apply` changes nothing: while counting, and without room.
 
 import { expect, test } from '@jest/globals';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
@@ -24,7 +24,7 @@ function censusOf(gib: number): Census {
 }
 
 /** The hard disks have 20 GiB above their reserve, and the class stores two copies. */
-function clusterWith({ movesGib = 0, transitionsGib = 0, isCounted = true, isFinalized = true }) {
+function clusterWith({ movesGib = 0, transitionsGib = 0, isCounted = true }) {
   const config = {
     erasure: { dataShards: 1, parityShards: 0, writeFloor: 1, degradedWrites: true },
     storageClasses: [{ name, diskKind: 'hdd', code: { k: 1, m: 1 }, pending: true }],
@@ -36,7 +36,7 @@ function clusterWith({ movesGib = 0, transitionsGib = 0, isCounted = true, isFin
   };
   const parts = {
     layout: { config, change: async (edit) => Object.assign(config, edit(config)) },
-    metadata: { blobs: { catchUp: async () => undefined }, members: { isFinalized } },
+    metadata: { blobs: { catchUp: async () => undefined } },
     reencoding: {
       progress: async () => undefined,
       census: async () => (isCounted ? censusOf(movesGib) : undefined),
@@ -56,7 +56,6 @@ function clusterWith({ movesGib = 0, transitionsGib = 0, isCounted = true, isFin
 }
 
 test.each([
-  [{ isFinalized: false }, 'upgrade finalize'],
   [{ movesGib: 11 }, 'more on the hdd disks of node 1'],
   [{ movesGib: 6, transitionsGib: 5 }, 'more on the hdd disks of node 1'],
 ])('%j is refused', async (state, cause) => {
