@@ -24,7 +24,7 @@ const unchecked = fields(
     userSecret: text,
     /** The user is a person in a role. This is copied from the session that created its key. */
     role: assumedRoleFields,
-    /** With `role`: when that session was issued. Written only in a finalized cluster. */
+    /** With `role`: when that session was issued. Written from cluster version 4 on. */
     issuedMs: count,
   },
 );

@@ -44,7 +44,7 @@ export const roleFields = fields(
     generation: count,
   },
   {
-    /** How long an access key lasts that a session creates. Written only in a finalized cluster. */
+    /** How long an access key lasts that a session creates.  */
     maxKeySeconds: count,
     /** Set if the tenant manages the role. */
     iam: iamIdentityFields,
@@ -143,8 +143,8 @@ export interface RevokedSessionTable {
    * revocations, so it begins a new epoch. The value is a short text, and empty before the first restore.
    */
   epoch(): string;
-  /** The revocation clock, for a new session. Undefined before cluster version 5. */
-  hour(): number | undefined;
+  /** The revocation clock, for a new session. */
+  hour(): number;
   /** Whether the revocation of a session from that hour may have been removed. */
   hasForgotten(hour: number): boolean;
   /** How many revocations the view has. */
@@ -152,7 +152,7 @@ export interface RevokedSessionTable {
   /** No limit refuses it. The revocation is in the view when this resolves. */
   add(id: string): Promise<'added' | 'present'>;
   /**
-   * Like `add`, but also writes a revocation that is present. Needs a finalized cluster. A subject
+   * Like `add`, but also writes a revocation that is present.  A subject
    * has `atMs`, the time of its revocation.
    */
   addHolder(id: string, atMs?: number): Promise<void>;

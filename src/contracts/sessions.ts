@@ -19,7 +19,7 @@ export const SESSION_NAME = '[A-Za-z0-9_+=,.@-]{2,64}';
 const sessionTagFields = fields({ key: text, value: text }, { transitive: flag });
 export type SessionTag = TypeOf<typeof sessionTagFields>;
 
-/** What the caller or its provider has stated about a session. Written only after `upgrade finalize`. */
+/** What the caller or its provider has stated about a session. */
 export interface SessionAttributes {
   /** Never empty. */
   readonly tags?: readonly SessionTag[];
@@ -46,14 +46,14 @@ export const assumedRoleFields = fields(
     assumedBySession: text,
     tags: list(sessionTagFields),
     sourceIdentity: text,
-    /** The role ignored the tags or source identity of a token. Written only after `upgrade finalize`. */
+    /** The role ignored the tags or source identity of a token. */
     ignoredClaims: flag,
   },
 );
 export type AssumedRole = TypeOf<typeof assumedRoleFields>;
 
 const federatedUserFields = fields({ name: text }, { tags: list(sessionTagFields) });
-/** The user of a session from GetFederationToken. Written only after `upgrade finalize`. */
+/** The user of a session from GetFederationToken. */
 export type FederatedUser = TypeOf<typeof federatedUserFields>;
 
 export const sessionFields = fields(
@@ -62,7 +62,7 @@ export const sessionFields = fields(
     role: assumedRoleFields,
     /**
      * With `role`: who began its chain of sessions (auth/sessions/holders.ts), and the revision of the last
-     * revocation of that holder before the session, or 0. Written only after `upgrade finalize`.
+     * revocation of that holder before the session, or 0. Absent in a token from below cluster version 4.
      */
     holder: fields({ id: text, revocation: count }, {}),
     /**

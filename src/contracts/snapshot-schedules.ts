@@ -25,7 +25,7 @@ export interface ScheduleCreator {
   readonly principalArn?: string;
   /** Set if a session of a role created the schedule. Runs end when all sessions of the role do. */
   readonly role?: AssumedRole;
-  /** The holder of that session (auth/sessions/holders.ts). Written only after `upgrade finalize`. */
+  /** The holder of that session (auth/sessions/holders.ts). Written from cluster version 4 on. */
   readonly holder?: string;
   /** The holder was revoked, so every run fails until the schedule is replaced. */
   readonly revoked?: boolean;

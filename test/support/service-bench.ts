@@ -102,7 +102,10 @@ async function authorizeRename({ objects }, { bucket, source, permit }) {
 
 /** The handlers that a node and its features add to the S3 service. Other admin operations are refused. */
 function otherHandlers(parts) {
-  const noSts = { ...parts.sts, missingSupport: () => 'The bench issues no sessions.' };
+  const noSts = {
+    ...parts.sts,
+    ...Object.fromEntries(['sessions', 'roles', 'ownKeys'].map((name) => [name, absent('InvalidRequest')])),
+  };
   const stsParts = parts.sts === WITHOUT_NODE.sts ? { ...parts, sts: noSts } : parts;
   const cluster = absent('ServiceUnavailable');
   const admin = operationNames.filter((name) => name.startsWith('Admin'));
@@ -179,7 +182,7 @@ const WITHOUT_NODE = {
   writeTokens: absent('NotImplemented'),
   sessions: absent('InvalidToken', { metadataEpoch: '' }),
   losses: { ofBucket: async () => 'none', ofVersion: async () => 'none', lastDiscardOf: () => undefined },
-  sts: { missingSupport: () => undefined, audit: { issued: () => undefined, refused: () => undefined } },
+  sts: { audit: { issued: () => undefined, refused: () => undefined } },
   usage: absent('ServiceUnavailable', { catchUp: async () => undefined, buckets: () => [] }),
   snapshots: absent('ServiceUnavailable', {
     historyProblem: () => undefined,

@@ -80,8 +80,6 @@ function serviceParts({ identities, guests, roles, hooks, audit }) {
       ownKeys,
       roles,
       audit,
-      missingSupport: () => hooks.missingSupport,
-      isFinalized: () => hooks.isFinalized,
     },
   };
 }
@@ -132,7 +130,7 @@ export async function startStsBench(limitedKeys = []) {
   const credentials = {
     find: (id, token, heldMs) => guests.find(id, token) ?? identities.credentials.find(id, token, heldMs),
   };
-  const hooks = { onBarrier: () => {}, missingSupport: undefined, isFinalized: true, claims: {} };
+  const hooks = { onBarrier: () => {}, claims: {} };
   const audit = new SessionAudit({ clock: systemClock, logger, metrics });
   const service = await benchWithBucket(serviceParts({ identities, guests, roles, hooks, audit }));
   await service.ask('PutBucketTagging', {

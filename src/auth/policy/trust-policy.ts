@@ -95,16 +95,6 @@ export function namesProvider(
   );
 }
 
-/** A principal or condition key of the statement that release 0.3.0 would misread. */
-export function newSpellingIn({ providers, conditions }: TrustStatement): string | undefined {
-  const isNewKey = (key: string): boolean =>
-    key === AUTHORIZED_BY_IDP_KEY || key.includes('/:') || key.endsWith(`:${GOOGLE_ORGANIZATION}`);
-  const provider = providers.find(
-    ({ principal, account }) => account === undefined || principal.endsWith('/'),
-  );
-  return provider?.principal ?? conditions.map(({ key }) => key).find(isNewKey);
-}
-
 function trustStatement(
   statement: Json,
   variables: boolean,

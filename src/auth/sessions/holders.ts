@@ -23,7 +23,9 @@ export function userHolder(id: string): string {
   return digestOf(['key', id]);
 }
 
-/** Derives the holder from the assumed role, which is all that a token issued before finalize contains. */
+/**
+ * Derives the holder from the assumed role, which is all that a token from below cluster version 4 contains.
+ */
 export function holderOfRole({ webIdentity, assumedBy = '' }: AssumedRole): string {
   if (webIdentity !== undefined) return subjectHolder(webIdentity.providerId, webIdentity.subject);
   return userHolder(keyIdOfArn(assumedBy) ?? assumedBy);

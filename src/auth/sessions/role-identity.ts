@@ -45,7 +45,7 @@ export function assumedRecord(
 
 /**
  * The role's present limit also applies. Release 0.3.0 stored keys without an expiry. Their age counts from
- * the finalization of the upgrade, so the result is Infinity until then.
+ * the time at which the cluster first stored a version.
  */
 export function roleKeyExpiryMs(
   { created, expires }: Pick<AccessKeyRecord, 'created' | 'expires'>,

@@ -78,8 +78,8 @@ interface KeySessionRequest {
 
 interface RoleSessionRequest {
   readonly role: AssumedRole;
-  /** Whether the token may name its holder. */
-  readonly isFinalized?: boolean;
+  /** It continues a session from below cluster version 4, and must be judged like that. Default false. */
+  readonly lacksHolder?: boolean;
   /** For a sign-in: the earliest time at which the provider may have issued the token. */
   readonly signedInMs?: number | undefined;
 }
@@ -138,7 +138,7 @@ export class Sessions {
         issuedMs,
         expiresMs,
         epoch,
-        ...(hour !== undefined && { hour }),
+        hour,
         ...source,
       },
       random,
@@ -184,7 +184,7 @@ export class Sessions {
   }
 
   #roleClaims(
-    { role, isFinalized, signedInMs }: RoleSessionRequest,
+    { role, lacksHolder = false, signedInMs }: RoleSessionRequest,
     caller: Identity | undefined,
   ): Pick<SessionClaims, 'role' | 'holder'> {
     // A revocation that has arrived since the caller was checked must also end the new session.
@@ -193,8 +193,7 @@ export class Sessions {
     const id = caller === undefined ? holderOfRole(role) : holderOfCaller(caller);
     const revocation = this.#revocationOf(id);
     if (signedInMs !== undefined) this.#requireAfterRevocation(id, signedInMs);
-    // Only a finalized cluster has the revocation of a holder.
-    return isFinalized === true || revocation !== undefined
+    return !lacksHolder || revocation !== undefined
       ? { role, holder: { id, revocation: revocation ?? 0 } }
       : { role };
   }
@@ -246,10 +245,10 @@ export class Sessions {
 
   #ofRole(session: OpenedSession, role: AssumedRole, record: RoleRecord): MaybePromise<Identity> {
     const { spinifex, logger } = this.#options;
-    const isFinalized = session.claims.holder !== undefined;
+    const hasHolder = session.claims.holder !== undefined;
     const identity =
       this.#cached(session, record) ??
-      this.#remember(session, record, roleIdentity(record, asIssued(role, isFinalized), logger));
+      this.#remember(session, record, roleIdentity(record, asIssued(role, hasHolder), logger));
     if (spinifex === undefined) return identity;
     // A policy that names the ARN may mean Spinifex's role.
     return whenResolved(spinifex.identityOf(record.account, session.credential.principalArn), (theirs) => {
@@ -294,9 +293,9 @@ export class Sessions {
   }
 }
 
-/** Before the upgrade is finalized, every role ignores a token's tags, and nothing records that it has. */
-function asIssued(role: AssumedRole, wasFinalized: boolean): AssumedRole {
-  return wasFinalized || (role.tags ?? role.sourceIdentity) !== undefined
+/** Below cluster version 4, every role ignored a token's tags, and nothing recorded that it had. */
+function asIssued(role: AssumedRole, hasHolder: boolean): AssumedRole {
+  return hasHolder || (role.tags ?? role.sourceIdentity) !== undefined
     ? role
     : { ...role, ignoredClaims: true };
 }

@@ -60,10 +60,6 @@ export class Accounts {
     if (!isAccountName(name)) throw invalidRequest(ACCOUNT_NAME_RULE);
     if (rename && asked === undefined) throw invalidRequest('`rename` needs the account to rename.');
     await metadata.usage.catchUp();
-    if (!metadata.members.isFinalized)
-      throw invalidRequest(
-        'Account names need a finalized upgrade. Run "predastore upgrade finalize" first.',
-      );
     metadata.room.require('change');
     const created = new Date(this.#runtime.clock.nowMs()).toISOString();
     let account = '';

@@ -18,18 +18,12 @@ import type { AdminOrigin } from '../../cluster/key-lineage.ts';
 import { withStatus } from '../../cluster/key-removal.ts';
 import { userOfOperator } from '../../cluster/user-keys.ts';
 import { IMPORTED_USER_POLICIES_BYTES_MAX } from '../../contracts/accounts.ts';
-import {
-  IMPORTED_USERS_CAPABILITY,
-  missingCapabilities,
-  VERSION_5,
-} from '../../contracts/cluster-version.ts';
 import { importCreatorOf, importedKeyOf, userRecordId } from '../../contracts/iam.ts';
 import { isFirstKeyOf } from '../../contracts/key-derivation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { AccessKeyRecord } from '../../contracts/records.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import type { AccessKeyTable } from '../../metadata/tables/key-tables.ts';
-import type { MemberTable } from '../../metadata/tables/member-table.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
 import type { Administrator } from '../iam/administrator.ts';
 import { existing, noSuchEntity, type Slot } from '../iam/entities.ts';
@@ -54,7 +48,6 @@ const SECRET_CHANGE_MS = KEY_CACHE_MS + 500;
 
 interface ImportParts {
   readonly keys: AccessKeyTable;
-  readonly members: Pick<MemberTable, 'list'>;
   /** The keys of every source, including the configuration and Spinifex. */
   readonly credentials: CredentialSource;
   readonly cipher: SecretCipher;
@@ -119,8 +112,6 @@ export class ImportedUsers {
   async #find({ account, access_key_id: id }: Request): Promise<Found> {
     const { keys, credentials, service, iam } = this.#parts;
     await keys.catchUp();
-    if (!iam.isFinalized())
-      throw invalidRequest('Users need a finalized upgrade. Run "predastore upgrade finalize" first.');
     const confirm = (): Promise<void> => Promise.resolve();
     const caller = { parts: service, iam, account, keyId: importCreatorOf(id), confirm };
     const key = keys.get(id);
@@ -148,7 +139,7 @@ export class ImportedUsers {
 
   async #suspend(user: AccessKeyRecord, key: AccessKeyRecord): Promise<void> {
     await this.#changeKey(key, (before) =>
-      before.status === undefined ? { ...withStatus(before, 'inactive'), ...this.#marks() } : before,
+      before.status === undefined ? { ...withStatus(before, 'inactive'), awaitsImport: true } : before,
     );
     await this.#parts.revocations.endRolesOf(user);
   }
@@ -164,18 +155,8 @@ export class ImportedUsers {
       await revocations.endRolesOf(user);
   }
 
-  #storesMarks(): boolean {
-    return this.#parts.iam.clusterVersion() >= VERSION_5;
-  }
-
-  #marks(): Pick<AccessKeyRecord, 'awaitsImport'> {
-    return this.#storesMarks() ? { awaitsImport: true } : {};
-  }
-
   async #import(found: Found, wanted: Wanted, request: Request): Promise<Reply> {
-    const { members, iam } = this.#parts;
-    const missing = missingCapabilities(members, [IMPORTED_USERS_CAPABILITY]);
-    if (missing !== undefined) throw invalidRequest(missing);
+    const { iam } = this.#parts;
     const { id, caller, user } = found;
     const restores = request.restore === true;
     if (user === undefined && !restores && iam.removal.wasRemoved(caller.account, id, wanted.name))
@@ -193,7 +174,7 @@ export class ImportedUsers {
     const rights = {
       policy: compactDocument(wanted.policy, IMPORTED_USER_POLICIES_BYTES_MAX),
       expires: expiryOf(wanted),
-      importedAs: name !== wanted.name && this.#storesMarks() ? wanted.name : undefined,
+      importedAs: name !== wanted.name ? wanted.name : undefined,
     };
     return { name, rights, key: { secret: wanted.secret_access_key, isActive: wanted.is_active }, restores };
   }
@@ -201,7 +182,7 @@ export class ImportedUsers {
   async #write(found: Found, goal: Goal): Promise<void> {
     const { id, caller } = found;
     if (goal.restores) await this.#parts.iam.removal.forget(caller.account, id);
-    if (found.user === undefined) await createUser({ UserName: goal.name }, caller, this.#marks());
+    if (found.user === undefined) await createUser({ UserName: goal.name }, caller, { awaitsImport: true });
     const slot = userSlot(caller, goal.name);
     // The user may have been given another key.
     if (goal.key === undefined) return putRights(slot, goal.rights);
@@ -229,7 +210,7 @@ export class ImportedUsers {
     const secret = cipher.encrypt(key.id, state.secret, iam.random);
     await this.#changeKey(key, (before) => {
       // The account may have deactivated the key meanwhile.
-      const mayActivate = restores || before.awaitsImport === true || !this.#storesMarks();
+      const mayActivate = restores || before.awaitsImport === true;
       return { ...(state.isActive && mayActivate ? withStatus(before, undefined) : before), secret };
     });
   }
@@ -266,7 +247,7 @@ export class ImportedUsers {
       new Date(service.nowMs()).toISOString(),
       cipher.encrypt(id, plain, iam.random),
     ];
-    const more = { ...userOfOperator(user), ...origin, ...this.#marks() };
+    const more = { ...userOfOperator(user), ...origin, awaitsImport: true } as const;
     const key = { v: 2, id, name: '', secret, created, status: 'inactive', ...more } as const;
     iam.requireCapacity();
     if (await keys.add(key)) return key;

@@ -24,7 +24,6 @@ export function startAccounts(node: FeatureContext, runtime: Runtime) {
       const { credentials } = identities;
       const imported = new ImportedUsers({
         keys: metadata.accessKeys,
-        members: metadata.members,
         credentials,
         cipher,
         revocations: keys.revocations,

@@ -76,10 +76,6 @@ export class Users {
     const { name, buckets } = request;
     for (const bucket of buckets) requireName(bucket);
     await metadata.accessKeys.catchUp();
-    if (!iam.isFinalized())
-      throw invalidRequest(
-        'Users need a finalized upgrade. Run "predastore upgrade finalize" first, or use "predastore key add --bucket NAME".',
-      );
     const account = await this.#accountFor(request);
     const caller: Administrator = {
       parts: service,

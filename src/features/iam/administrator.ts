@@ -9,7 +9,7 @@ import { keyIdOfArn } from '../../auth/access-keys.ts';
 import { expiryOf } from '../../auth/identity.ts';
 import type { OperationCall, OperationHandler } from '../../net/bus/rpc/operation.ts';
 import { operations, type OperationName, type RequestOf } from '../../contracts/operations.ts';
-import { deniedBecause, invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
+import { deniedBecause, S3Error } from '../../contracts/s3-errors.ts';
 import { identityOf } from '../../s3/service/access/access.ts';
 import { isAuthenticated } from '../../s3/service/access/bus-callers.ts';
 import { mapHandlers, untyped, type Result, type ServiceParts } from '../../s3/service/handler.ts';
@@ -65,10 +65,6 @@ export async function administratorOf(
   // A read is not repeated when the record of another user changes, so it passes its barrier first.
   if (readOnly) await parts.view.barrier().pass();
   await confirm();
-  if (!readOnly && !iam.isFinalized())
-    throw invalidRequest(
-      `${call.operation} needs a finalized upgrade. Ask the operator to run predastore upgrade finalize.`,
-    );
   return { parts, iam, account, keyId, confirm };
 }
 

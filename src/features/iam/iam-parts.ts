@@ -24,8 +24,6 @@ export interface IamParts extends Pick<Runtime, 'logger' | 'random'> {
   readonly revokedSessions: Pick<RevokedSessionTable, 'count'>;
   /** Those of all accounts, from the view. */
   readonly buckets: () => readonly BucketRecord[];
-  readonly isFinalized: () => boolean;
-  readonly clusterVersion: () => number;
   /** Throws if the metadata store is full. */
   readonly requireCapacity: () => void;
 }

@@ -44,7 +44,6 @@ interface KeyUsesParts extends Pick<Runtime, 'clock' | 'logger'> {
   /** The ARN under which a key of this store signs; undefined if there is no such key. */
   readonly arnOfKey: (id: string) => string | undefined;
   readonly time: Pick<TrustedTime, 'latestMs'>;
-  readonly isFinalized: () => boolean;
   readonly connection: Pick<BusConnection, 'ask' | 'subscribe'>;
   readonly self: NodeId;
   /** All storage nodes, including this one. */
@@ -130,7 +129,7 @@ export class KeyUses {
   }
 
   async #store(): Promise<void> {
-    const { arnOfKey, isFinalized } = this.#parts;
+    const { arnOfKey } = this.#parts;
     const groups = new Map<string, (readonly [arn: string, id: string, use: KeyUse])[]>();
     for (const [arn, use] of this.#recent) {
       const id = keyIdOfArn(arn) ?? '';
@@ -139,7 +138,7 @@ export class KeyUses {
       else this.#recent.delete(arn);
     }
     for (const [group, entries] of groups) {
-      if (this.#stopping.signal.aborted || !isFinalized()) return;
+      if (this.#stopping.signal.aborted) return;
       await this.#parts.table.change(group, (before) => {
         const uses = new Map(Object.entries(before?.uses ?? {}).filter(([id]) => arnOfKey(id) !== undefined));
         for (const [, id, use] of entries) uses.set(id, this.#later(uses.get(id), use) ?? use);

@@ -17,16 +17,14 @@ import { iamUserOperations } from './users.ts';
 
 export function startIam(plan: FeatureContext, runtime: Runtime) {
   const { config, self, bus, metadata, identities } = plan;
-  const { roles, providers, accessKeys: keys, members, room } = metadata;
+  const { roles, providers, accessKeys: keys, room } = metadata;
   const logger = runtime.logger.child({ part: 'iam api' });
-  const isFinalized = (): boolean => members.isFinalized;
   const keyUses = new KeyUses({
     table: metadata.records(KEY_USES),
     arnOfKey: (id) => {
       const key = keys.get(id);
       return identities.accounts.principalOf(id) ?? (key && principalArnOf(key.account, id));
     },
-    isFinalized,
     connection: bus.control,
     self,
     nodes: () => storageNodes(config).map(({ id }) => id),
@@ -45,8 +43,6 @@ export function startIam(plan: FeatureContext, runtime: Runtime) {
     removal: plan.started(startKeys).removal,
     revokedSessions: metadata.revokedSessions,
     buckets: () => metadata.usage.buckets(),
-    isFinalized,
-    clusterVersion: () => members.clusterVersion,
     requireCapacity: () => room.require('change'),
     random: runtime.random,
     logger,

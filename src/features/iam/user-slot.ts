@@ -1,9 +1,7 @@
 // Finds the record of a user that CreateUser has created (`userRecordId` of contracts/iam.ts).
 
 import { principalArnOf } from '../../auth/credentials.ts';
-import { sumWithExplicitDenies } from '../../auth/policy/inline-sum.ts';
-import { VERSION_5 } from '../../contracts/cluster-version.ts';
-import { importedKeyOf, userRecordId } from '../../contracts/iam.ts';
+import { userRecordId } from '../../contracts/iam.ts';
 import type { AccessKeyRecord } from '../../contracts/records.ts';
 import type { Administrator } from './administrator.ts';
 import { alreadyExists, type Slot } from './entities.ts';
@@ -11,16 +9,9 @@ import { alreadyExists, type Slot } from './entities.ts';
 /** How the ids of this store's keys, sessions, roles and users begin. */
 export const RESERVED_NAME = /^PDS[KSRU][A-Z0-9]{16}/i;
 
-export function userSlot(
-  { iam: { keys, clusterVersion }, account }: Administrator,
-  name: string,
-): Slot<AccessKeyRecord> {
+export function userSlot({ iam: { keys }, account }: Administrator, name: string): Slot<AccessKeyRecord> {
   const id = userRecordId(account, name);
   const title = `user with name ${name}`;
-  const storable = (user: AccessKeyRecord | undefined): AccessKeyRecord | undefined =>
-    user?.iam !== undefined && importedKeyOf(user) !== undefined && clusterVersion() < VERSION_5
-      ? { ...user, policy: sumWithExplicitDenies(user.iam.policies) }
-      : user;
   return {
     title,
     get: () => {
@@ -28,8 +19,8 @@ export function userSlot(
       return record?.iam === undefined ? undefined : record;
     },
     change: async (changed) => {
-      if ((await keys.change(id, (before) => storable(changed(before)))) !== undefined) return;
-      const created = storable(changed(undefined));
+      if ((await keys.change(id, changed)) !== undefined) return;
+      const created = changed(undefined);
       if (created !== undefined && !(await keys.add(created))) throw alreadyExists(title);
     },
   };

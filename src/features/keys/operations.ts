@@ -3,7 +3,6 @@
 import { keyIdOfArn } from '../../auth/access-keys.ts';
 import { holderOfCaller } from '../../auth/sessions/holders.ts';
 import { adminOriginAfter, type AdminOrigin } from '../../cluster/key-lineage.ts';
-import { VERSION_5 } from '../../contracts/cluster-version.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { CallContext } from '../../net/bus/rpc/operation.ts';
 import { assert } from '../../base/core/assert.ts';
@@ -18,11 +17,10 @@ type OriginOf = (context: CallContext) => Promise<AdminOrigin>;
 
 /** An operator who logs in to NATS has no access key, so such a caller leaves no origin. */
 export function adminOrigins(
-  { accessKeys, members }: Pick<MetadataPlane, 'accessKeys' | 'members'>,
+  { accessKeys }: Pick<MetadataPlane, 'accessKeys'>,
   parts: ServiceParts,
 ): OriginOf {
   return async (context) => {
-    if (members.clusterVersion < VERSION_5) return {};
     if (context.sessionToken !== undefined) {
       const identity = await identityOf(parts, context);
       return identity?.session ? adminOriginAfter(identity.session.id, [holderOfCaller(identity)]) : {};

@@ -3,7 +3,6 @@
 //
 // Invariant: credentials end first, so a bucket policy that cannot be changed keeps none of them valid.
 
-import { VERSION_5 } from '../../contracts/cluster-version.ts';
 import { importedKeyOf } from '../../contracts/iam.ts';
 import type { AccessKeyRecord } from '../../contracts/records.ts';
 import { fields, text } from '../../contracts/stored-fields.ts';
@@ -24,7 +23,7 @@ export const REMOVED_IMPORTS = recordKind({
   onDamage: 'keep-last',
 });
 
-type Tables = Pick<MetadataPlane, 'accessKeys' | 'members' | 'records' | 'usage'>;
+type Tables = Pick<MetadataPlane, 'accessKeys' | 'records' | 'usage'>;
 
 interface Ended {
   readonly keys: readonly AccessKeyRecord[];
@@ -79,7 +78,7 @@ export class UserRemoval {
 
   async #remember(user: AccessKeyRecord): Promise<void> {
     const [{ account }, id] = [user, importedKeyOf(user)];
-    if (id === undefined || this.#tables.members.clusterVersion < VERSION_5) return;
+    if (id === undefined) return;
     await this.#tables.records(REMOVED_IMPORTS).put(`${account}/${id}`, { v: 1, account, id });
   }
 }

@@ -1,7 +1,6 @@
 // Lets a storage node check the access keys and sessions that log in to the embedded NATS servers.
 
 import { hasNatsLogins } from '../../contracts/config/config.ts';
-import { missingSupport } from '../../contracts/cluster-version.ts';
 import { askLoginAddresses } from '../../net/bus/logins/login-addresses.ts';
 import { NatsLogins } from '../../s3/service/access/nats-logins.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
@@ -31,6 +30,5 @@ function natsLoginsOf({ metadata, identities, bus }: FeatureContext, parts: Serv
     policyOf: (name) =>
       (metadata.viewedBucket(name)?.record ?? parts.snapshotBuckets.viewed(name))?.settings?.policy,
     addressesOf: (accessKeyId) => askLoginAddresses(bus.control, accessKeyId),
-    missingSupport: () => missingSupport(metadata.members),
   });
 }

@@ -19,8 +19,6 @@ type Name = Pick<ProviderRecord, 'account' | 'issuer'>;
 
 interface Parts extends CheckParts {
   readonly providers: ProviderTable;
-  /** Says which nodes must be upgraded before the cluster can have providers. */
-  readonly missingSupport: () => string | undefined;
   readonly logger: Logger;
 }
 
@@ -32,11 +30,9 @@ export class ProviderAdmin {
   }
 
   async add({ account, issuer, ...settings }: RequestOf<'AdminAddOidcProvider'>): Promise<Description> {
-    const { providers, missingSupport, clock, random, logger } = this.#parts;
+    const { providers, clock, random, logger } = this.#parts;
     checkIssuer(issuer);
     await providers.catchUp();
-    const outdated = missingSupport();
-    if (outdated !== undefined) throw invalidRequest(outdated);
     if (providers.list().length >= PROVIDERS_MAX)
       throw invalidRequest(`A cluster has at most ${PROVIDERS_MAX} OIDC providers. Remove one first.`);
     const [id, created] = [random.bytes(8).toString('hex'), new Date(clock.nowMs()).toISOString()];

@@ -1,9 +1,8 @@
 // Creates the verifier of OIDC tokens and the console's sign-in, and handles the operations on providers.
 
 import { SecretCipher } from '../../auth/secret-cipher.ts';
-import { storageNodes, type Config } from '../../contracts/config/config.ts';
+import type { Config } from '../../contracts/config/config.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { ConsoleSignIn } from './console-sign-in.ts';
 import { ProviderAdmin } from './provider-admin.ts';
@@ -14,7 +13,7 @@ import { resultHandlers } from '../../s3/service/handler.ts';
 
 export interface OidcPlan {
   readonly config: Config;
-  readonly metadata: Pick<MetadataPlane, 'providers' | 'roles' | 'members'>;
+  readonly metadata: Pick<MetadataPlane, 'providers' | 'roles'>;
   readonly clusterKey: Uint8Array;
 }
 
@@ -36,7 +35,7 @@ export function startOidc(plan: OidcPlan, runtime: Runtime) {
 
 export function createOidc({ config, metadata, clusterKey }: OidcPlan, runtime: Runtime) {
   const { clock, random } = runtime;
-  const { providers, roles, members } = metadata;
+  const { providers, roles } = metadata;
   const cipher = new SecretCipher(deriveSecret(clusterKey, 'oidc client secrets v1'));
   const internalHosts = config.s3.internalOidcHosts;
   const common = {
@@ -55,7 +54,6 @@ export function createOidc({ config, metadata, clusterKey }: OidcPlan, runtime: 
     admin: new ProviderAdmin({
       ...common,
       roles,
-      missingSupport: () => missingSupport(members, storageNodes(config)),
     }),
   };
 }

@@ -38,7 +38,6 @@ interface Tables extends Pick<MetadataPlane, 'records' | 'room'> {
   readonly providers: Pick<ProviderTable, 'list' | 'catchUp'>;
   readonly revokedSessions: Pick<RevokedSessionTable, 'add' | 'addHolder'>;
   readonly accessKeys: Parameters<typeof revokeDescendants>[0];
-  readonly members: { readonly isFinalized: boolean };
 }
 
 export class Revocations {
@@ -60,8 +59,7 @@ export class Revocations {
 
   /** After the key `id` was revoked with these records: ends the role sessions of its user. */
   readonly endRoleSessions = async (id: string, revoked: readonly AccessKeyRecord[]): Promise<void> => {
-    const { roles, members } = this.#tables;
-    if (!members.isFinalized || roles.list().length === 0) return;
+    if (this.#tables.roles.list().length === 0) return;
     const users = revoked.flatMap(({ derived }) => {
       if (derived?.role === undefined) return derived?.user ?? [];
       return derived.creators.includes(id) ? (keyIdOfArn(derived.role.assumedBy) ?? []) : [];
@@ -140,14 +138,9 @@ export class Revocations {
   }
 
   async #revokeSubject(identity: WebIdentity): Promise<Reply> {
-    const { providers, revokedSessions, members } = this.#tables;
+    const { providers, revokedSessions } = this.#tables;
     const { provider, subject } = identity;
     await providers.catchUp();
-    if (!members.isFinalized) {
-      throw invalidRequest(
-        'Revoking a subject needs a finalized upgrade. Run predastore upgrade finalize, or use role revoke-sessions.',
-      );
-    }
     const ids = this.#providersOf(identity).map(({ id }) => id);
     const holders = ids.map((id) => subjectHolder(id, subject));
     const endSessions = async (): Promise<void> => {

@@ -8,7 +8,7 @@ import { openDocument, PolicyProblem } from '../../auth/policy/document.ts';
 import { openEnforceable } from '../../auth/policy/enforceable.ts';
 import { scopeOf } from '../../auth/policy/key-scope.ts';
 import { sharedTrustProblem } from '../../auth/policy/open-trust.ts';
-import { newSpellingIn, parseTrustPolicy, type TrustStatement } from '../../auth/policy/trust-policy.ts';
+import { parseTrustPolicy, type TrustStatement } from '../../auth/policy/trust-policy.ts';
 import { checkNewPolicyText } from '../../auth/policy/policy-text.ts';
 import { policyAfter } from '../../cluster/access-key-changes.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
@@ -38,10 +38,7 @@ export interface RoleAdminParts extends ShorthandSources, Pick<Runtime, 'logger'
   readonly roles: RoleTable;
   /** Also true if Spinifex has suspended the account. Rejects if its records cannot be read. */
   readonly isSpinifexRole: (role: NameInAccount) => Promise<boolean>;
-  /** Why the cluster cannot use roles yet. */
-  readonly missingSupport: () => string | undefined;
   readonly hasBucket: (name: string) => boolean;
-  readonly isFinalized: () => boolean;
   readonly clock: Pick<Clock, 'nowMs'>;
 }
 
@@ -63,7 +60,7 @@ export class RoleAdmin {
       throw invalidRequest('A role needs a trust policy, or the keys, roles, accounts or subjects to trust.');
     if ((request.policy ?? request.buckets ?? request.read_only) === undefined)
       throw invalidRequest('A role needs a policy, or the buckets that it may use ("*" for all).');
-    await this.#requireSupport();
+    await this.#parts.roles.catchUp();
     if (await isSpinifexRole(request))
       throw invalidRequest(
         `Spinifex has a role ${name} in account ${account}, or has suspended the account.`,
@@ -81,7 +78,7 @@ export class RoleAdmin {
   };
 
   readonly set = async (request: Settings): Promise<Description> => {
-    await this.#requireSupport();
+    await this.#parts.roles.catchUp();
     return this.#change(request, 'a role was changed', (before) => this.withSettings(before, request));
   };
 
@@ -114,17 +111,6 @@ export class RoleAdmin {
       ...before,
       generation: before.generation + 1,
     }));
-
-  async #requireSupport(): Promise<void> {
-    await this.#parts.roles.catchUp();
-    const problem = this.#parts.missingSupport();
-    if (problem !== undefined) throw invalidRequest(problem);
-  }
-
-  #requireFinalized(feature: string): void {
-    if (this.#parts.isFinalized()) return;
-    throw invalidRequest(`${feature} needs a finalized upgrade. Run predastore upgrade finalize.`);
-  }
 
   /** Describes the changed role, or the deleted one. */
   async #change(
@@ -164,7 +150,6 @@ export class RoleAdmin {
   /** Throws an S3Error for settings that it refuses. */
   withSettings(before: RoleRecord, request: Settings): RoleRecord {
     const { account, trust, trust_policy: given, max_key_seconds: maxKeySeconds } = request;
-    if (maxKeySeconds !== undefined) this.#requireFinalized('A limit on the age of keys');
     if (trust !== undefined && given !== undefined)
       throw invalidRequest('Send either trust or trust_policy, but not both.');
     const trustPolicy = trust === undefined ? given : trustPolicyOf(account, trust, this.#parts);
@@ -203,8 +188,6 @@ export class RoleAdmin {
       const problem = sharedTrustProblem(statement, name);
       if (problem !== undefined) throw invalidRequest(`Invalid trust policy: ${problem}`);
     }
-    const spelling = newSpellingIn(statement);
-    if (spelling !== undefined) this.#requireFinalized(`A trust policy with ${spelling}`);
   }
 
   /** Empty for a key of the configuration file. Undefined if nothing has the ARN. */

@@ -1,8 +1,6 @@
 // Connects the admin operations for roles and revocations to the metadata and to the identities of a node.
 
-import { storageNodes, type Config } from '../../contracts/config/config.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { Revocations } from './revocations.ts';
 import { RoleAdmin } from './role-admin.ts';
@@ -12,16 +10,15 @@ import type { Feature } from '../feature.ts';
 import type { TrustedTime } from '../../base/platform/trusted-time.ts';
 
 interface RolesPlan {
-  readonly config: Config;
   readonly metadata: MetadataPlane;
   readonly identities: Pick<Identities, 'accounts' | 'identities'>;
 }
 
 export function createRoleAdmin(
-  { config, metadata, identities }: RolesPlan,
+  { metadata, identities }: RolesPlan,
   { clock, random, logger }: Runtime,
 ): RoleAdmin {
-  const { roles, providers, members } = metadata;
+  const { roles, providers } = metadata;
   return new RoleAdmin({
     roles,
     providers,
@@ -31,9 +28,7 @@ export function createRoleAdmin(
       const arn = `arn:aws:sts::${account}:assumed-role/${name}/any`;
       return (await identities.identities.identityOf(account, arn)) !== undefined;
     },
-    missingSupport: () => missingSupport(members, storageNodes(config)),
     hasBucket: (name) => metadata.viewedBucket(name) !== undefined,
-    isFinalized: () => members.isFinalized,
     clock,
     random,
     logger: logger.child({ part: 'roles' }),

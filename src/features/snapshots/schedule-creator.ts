@@ -18,7 +18,7 @@ export async function creatorAsCaller(
 ): Promise<SnapshotCaller> {
   if (creator === undefined) return operatorCaller(account);
   const { role, holder, ...caller } = creator;
-  const request = { account, durationSeconds: RUN_SESSION_SECONDS, isFinalized: holder !== undefined };
+  const request = { account, durationSeconds: RUN_SESSION_SECONDS, lacksHolder: holder === undefined };
   const session = role && (await parts.sessions.issueSession({ ...request, role }));
   const token = session && { sessionToken: session.credential.sessionToken };
   const successor = parts.userKeys.successorOf(account, caller.principalArn ?? '');

@@ -42,7 +42,7 @@ import { CLOCK_TOLERANCE_SECONDS } from '../oidc/token-verifier.ts';
 import { actionsFor, attributesOf, attributesOfToken, withAttributes } from './session-attributes.ts';
 import { DenialReason } from './session-audit.ts';
 import { federationPolicyOf, sessionPolicyOf } from './session-policy.ts';
-import { requireFinalized, requireSts, type StsParts, type StsSource } from './sts-parts.ts';
+import type { StsParts, StsSource } from './sts-parts.ts';
 
 /** AWS's defaults, and its limit for a role that the session of another role assumes. */
 const ROLE_SECONDS_DEFAULT = 3_600;
@@ -90,7 +90,6 @@ export async function assumeRole(
   const role = roles.get(named.account, named.name);
   const attributes = attributesOf(request, identity.assumedRole);
   const actions = actionsFor(attributes);
-  if (actions.length > 0) requireFinalized(sts, 'A session with tags or a source identity');
   const values = withAttributes(callerValuesOf(parts, call, identity), attributes);
   const principalId = (principal: string): string | undefined => roles.principalId(principal);
   const asked = { identity, sessionName, externalId, values, principalId };
@@ -111,7 +110,7 @@ export async function assumeRole(
       sessionName,
       assumedBy: principalArn,
       ...attributes,
-      ...inheritedClaims(sts, identity),
+      ...inheritedClaims(identity),
       ...(identity.session !== undefined && { assumedBySession: identity.session.id }),
       ...(policy !== undefined && { policy }),
     },
@@ -119,11 +118,8 @@ export async function assumeRole(
 }
 
 /** The claims that the caller's role ignored may have been transitive. */
-function inheritedClaims(
-  { isFinalized }: StsParts,
-  { caller }: Identity,
-): Pick<AssumedRole, 'ignoredClaims'> {
-  return caller.hasUnknownTags === true && isFinalized() ? { ignoredClaims: true } : {};
+function inheritedClaims({ caller }: Identity): Pick<AssumedRole, 'ignoredClaims'> {
+  return caller.hasUnknownTags === true ? { ignoredClaims: true } : {};
 }
 
 function refuseAttributes(request: Readonly<RequestOf<'AssumeRole'>>): void {
@@ -145,7 +141,7 @@ export async function assumeRoleAsWebIdentity(
 ): Promise<OpenedSession> {
   const { role: named, identity, policy, durationSeconds = ROLE_SECONDS_DEFAULT } = request;
   const { provider, subject, audience } = identity;
-  const sts = requireSts(parts);
+  const { sts } = parts;
   if (listsRole(identity.claims, roleArn(named)) === false)
     throw new S3Error('InvalidIdentityToken', 'The roles claim of the token does not list this role.');
   const sessionName = request.sessionName ?? sessionNameOf(subject);
@@ -163,7 +159,6 @@ export async function assumeRoleAsWebIdentity(
   for (const action of [WITH_WEB_IDENTITY, ...actionsFor(attributes)])
     if (!mayAssumeRoleWithWebIdentity(role, { ...asked, action: action.toLowerCase() }))
       throw refusal(action);
-  if (isDependent) requireFinalized(sts, 'A role that depends on tags or a source identity');
   const webIdentity = { provider: providerName(provider.issuer), providerId: provider.id, subject, audience };
   return roleSession(
     sts,
@@ -172,8 +167,7 @@ export async function assumeRoleAsWebIdentity(
     {
       sessionName,
       webIdentity,
-      // The previous release ignores these claims, so a refusal would stop its users.
-      ...(sts.isFinalized() && attributes),
+      ...attributes,
       ...(policy !== undefined && { policy }),
     },
   );
@@ -207,7 +201,6 @@ export async function federatedSession(
   const policy = federationPolicyOf(request);
   const attributes = attributesOf(request);
   const { sts, identity, account, principalArn } = await keyCaller(parts, call);
-  requireFinalized(sts, call.operation);
   const federatedUser = { name, ...attributes };
   const resource = federatedUserArn(account, federatedUser);
   const values = withAttributes(callerValuesOf(parts, call, identity), attributes);
@@ -254,7 +247,7 @@ async function ownCaller(parts: Parts, call: OperationCall): Promise<OwnCaller> 
   const identity = isAuthenticated(context) ? await identityOf(parts, context) : undefined;
   if (identity === undefined || account === undefined || principalArn === undefined)
     throw deniedBecause(`Sign the request: ${call.operation} needs an access key or a session.`);
-  const sts = requireSts(parts);
+  const { sts } = parts;
   if (context.sessionToken === undefined) {
     const key = await sts.ownKeys.find(accessKeyIdOf(call));
     if (key?.principalArn !== principalArn)
@@ -264,7 +257,7 @@ async function ownCaller(parts: Parts, call: OperationCall): Promise<OwnCaller> 
 }
 
 function roleSession(
-  { sessions, isFinalized }: StsParts,
+  { sessions }: StsParts,
   { account, name, id, generation, maxSessionSeconds }: RoleRecord,
   request: Pick<SessionRequest, 'durationSeconds' | 'caller'> & { readonly signedInMs?: number },
   session: Omit<AssumedRole, 'name' | 'id' | 'generation'>,
@@ -274,7 +267,7 @@ function roleSession(
       `The requested DurationSeconds exceeds the MaxSessionDuration set for this role: ${maxSessionSeconds}.`,
     );
   const role = { name, id, generation, ...session };
-  return sessions.issueSession({ ...request, account, role, isFinalized: isFinalized() });
+  return sessions.issueSession({ ...request, account, role });
 }
 
 function sessionNameOf(caller: string): string {

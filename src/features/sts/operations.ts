@@ -12,7 +12,7 @@ import { identityOf } from '../../s3/service/access/access.ts';
 import { resultHandlers, type ServiceParts } from '../../s3/service/handler.ts';
 import { assumeRole, assumeRoleAsWebIdentity, federatedSession, keySession, roleNamedBy } from './issue.ts';
 import { sessionPolicyOf } from './session-policy.ts';
-import { requireSts, type StsSource } from './sts-parts.ts';
+import type { StsSource } from './sts-parts.ts';
 
 type Names =
   'AssumeRole' | 'AssumeRoleWithWebIdentity' | 'GetCallerIdentity' | 'GetFederationToken' | 'GetSessionToken';
@@ -73,7 +73,6 @@ async function exchangeToken(
   const { WebIdentityToken: token, RoleSessionName: sessionName, DurationSeconds: durationSeconds } = request;
   const role = roleNamedBy(request.RoleArn);
   const policy = sessionPolicyOf(request);
-  requireSts(parts);
   if (parts.verifyWebIdentity === undefined) throw new S3Error('InvalidIdentityToken');
   // A token file usually ends with a newline, and SDKs send it unchanged.
   const identity = await parts.verifyWebIdentity(token.trim(), role.account, () =>

@@ -13,7 +13,7 @@ import type { SignedInUser, WebIdentity } from '../../contracts/web-identity.ts'
 import { resultHandlers, type ServiceParts } from '../../s3/service/handler.ts';
 import { assumeRoleAsWebIdentity } from './issue.ts';
 import { audited } from './operations.ts';
-import { requireSts, type StsSource } from './sts-parts.ts';
+import type { StsSource } from './sts-parts.ts';
 import type { ConsoleSignIn } from '../oidc/console-sign-in.ts';
 
 type Session = ReplyOf<'FinishSignIn'>['sessions'][number];
@@ -53,7 +53,7 @@ async function sessionOf(
   name: string,
 ): Promise<Session | undefined> {
   const { account } = identity.provider;
-  const durationSeconds = requireSts(parts).roles.get(account, name)?.maxSessionSeconds;
+  const durationSeconds = parts.sts.roles.get(account, name)?.maxSessionSeconds;
   try {
     const issuing = assumeRoleAsWebIdentity(parts, call, {
       role: { account, name },

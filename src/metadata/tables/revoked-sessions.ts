@@ -20,7 +20,6 @@ import { REVOCATIONS } from '../records/kinds.ts';
 import { decoded, encodeRecord } from '../records/record-codec.ts';
 import { REVOCATION_CLOCK_SUBJECT } from '../subjects.ts';
 import { commitAndAwaitView, type TableParts } from './table-parts.ts';
-import { VERSION_5 } from '../../contracts/cluster-version.ts';
 
 const HOUR_MS = 3_600_000;
 /** Allows for an hour that had already begun, and for an issuing node whose clock was hours ahead. */
@@ -60,9 +59,8 @@ export class RevokedSessions implements RevokedSessionTable {
     return this.#parts.view.decoded.history?.id ?? '';
   }
 
-  hour(): number | undefined {
-    const { clusterVersion, sessions } = this.#parts.view.decoded;
-    return clusterVersion >= VERSION_5 ? sessions.hour : undefined;
+  hour(): number {
+    return this.#parts.view.decoded.sessions.hour;
   }
 
   hasForgotten(hour: number): boolean {

@@ -119,9 +119,9 @@ export interface ServiceParts {
   /** Whether the cluster defines storage classes. Absent: it does not. */
   readonly definesClasses?: () => boolean;
   readonly usage: UsageTable;
-  /** Why the cluster cannot use snapshots or sessions yet. Until it can, no policy may name them. */
+  /** Why the cluster cannot use snapshots yet. */
   readonly snapshots: { readonly historyProblem: () => string | undefined };
-  readonly sts: { readonly missingSupport: () => string | undefined };
+  readonly sts: object;
   readonly rateLimits: RateLimiter;
   readonly userKeys: UserKeyStore;
   readonly keyService: KeyService;

@@ -4,19 +4,17 @@ import { expect, test } from '@jest/globals';
 import { decodeEmbeddedRecord } from '../../../src/objects/write/embedded-record.ts';
 import { ReencodingBench } from '../../support/reencoding-bench.ts';
 
-test('a shard has the position before its commit, from cluster version 5 on', async () => {
+test('a shard has the position before its commit', async () => {
   const bench = await ReencodingBench.start();
-  const positionUnder = async (version) => {
-    Object.defineProperty(bench.plane.members, 'clusterVersion', { value: version, configurable: true });
+  const positionOfPut = async () => {
     await bench.put('key', Buffer.from('bytes'));
     const [blob] = await bench.blobs();
     const shard = await bench.shards.describe(blob.nodes[0], { writeId: blob.write, index: 0 });
     return decodeEmbeddedRecord(shard.record).at;
   };
   try {
-    expect(await positionUnder(4)).toBeUndefined();
     const before = bench.plane.lineage.point;
-    const [streamMs, position] = await positionUnder(5);
+    const [streamMs, position] = await positionOfPut();
     expect(streamMs).toBe(Date.parse(before.stream));
     expect(position).toBeGreaterThanOrEqual(before.position);
     expect(position).toBeLessThan(bench.plane.lineage.point.position);

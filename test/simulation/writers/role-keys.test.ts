@@ -14,7 +14,6 @@ import {
   lagging,
   listed,
   node,
-  nodeOf,
   outcome,
   policyOf,
   reads,
@@ -48,7 +47,7 @@ describe('a session of a role', () => {
     const caller = await (sessionToken
       ? sessions.identityOf(sessionToken)
       : identities.identityOf(account, principalArn));
-    return sessionOf({ assumedBy: principalArn }, { caller, durationSeconds, isFinalized: true });
+    return sessionOf({ assumedBy: principalArn }, { caller, durationSeconds });
   }
   const person = (subject, fields = {}) =>
     sessionOf({ webIdentity: { provider: 'id.test', providerId: 'p', subject, audience: 'a' }, ...fields });
@@ -187,7 +186,7 @@ describe('a session of a role', () => {
         return [await reads(key), (await node.admin.list({ access_key_id: key })).keys[0].expires];
       };
       try {
-        expect(await stateWith(Infinity)).toEqual(['OK', '']);
+        await stateWith(nowMs);
         const { AccessKey } = await ask(await person('alice'), 'CreateAccessKey');
         expect(Date.parse(AccessKey.Expiration) - Date.parse(AccessKey.CreateDate)).toBe(30 * 86_400_000);
         expect(await stateWith(nowMs)).toEqual(['OK', new Date(nowMs + 30 * 86_400_000).toISOString()]);
@@ -198,8 +197,7 @@ describe('a session of a role', () => {
     },
   );
 
-  story('gives its issue time to its keys; before finalize they have that of their creation', async () => {
-    const unfinalized = await nodeOf(1, { finalized: false });
+  story('gives its issue time to its keys', async () => {
     const denyOlder = () => {
       const Condition = {
         DateLessThan: { 'aws:TokenIssueTime': new Date(node.parts.nowMs()).toISOString() },
@@ -210,15 +208,11 @@ describe('a session of a role', () => {
     const session = await person('alice');
     await cluster.time.sleep(1_000);
     await denyOlder();
-    const [key, early] = [await create(session), await create(session, unfinalized)];
-    expect(node.metadata.accessKeys.get(early).derived).not.toHaveProperty('issuedMs');
+    const key = await create(session);
     expect([await reads(key), await reads(await create(await person('alice')))]).toEqual([
       'AccessDenied',
       'OK',
     ]);
-    await cluster.time.sleep(1_000);
-    await denyOlder();
-    expect(await reads(early)).toBe('AccessDenied');
   });
 
   story('sees only the keys of its person, whatever its name is', async () => {
@@ -296,7 +290,7 @@ describe('a session of a role', () => {
   describe('that uses the admin API', () => {
     const admin = () => {
       const webIdentity = { provider: 'id.test', providerId: 'p', subject: 'alice', audience: 'a' };
-      return sessionOf({ webIdentity }, { isFinalized: true });
+      return sessionOf({ webIdentity });
     };
     const createKey = async (session, request = {}) => {
       const handlers = keyOperations(node.admin, node.parts, async () => ({}));
@@ -356,9 +350,8 @@ describe('a session of a role', () => {
     });
   });
 
-  story('continues if its subject is revoked before finalize or at an unknown provider', async () => {
+  story('continues if its subject is revoked at an unknown provider', async () => {
     const alice = await person('alice');
-    await expect(revokeSubject('alice', await nodeOf(1, { finalized: false }))).rejects.toThrow('finalize');
     await expect(revokeSubject('alice', node, 'https://other.test')).rejects.toThrow('no provider');
     expect(await reads(alice)).toBe('OK');
   });

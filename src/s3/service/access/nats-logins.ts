@@ -40,8 +40,6 @@ export interface NatsLoginsOptions {
   readonly policyOf: (bucketName: string) => string | undefined;
   /** The addresses from which an access key is logged in; undefined if they are not all known. */
   readonly addressesOf: (accessKeyId: string) => Promise<readonly string[] | undefined>;
-  /** Why the cluster cannot accept logins yet. */
-  readonly missingSupport: () => string | undefined;
 }
 
 export class NatsLogins implements LoginCallers {
@@ -130,11 +128,9 @@ export class NatsLogins implements LoginCallers {
   }
 
   async #judgeOne(login: LoginCheck, buckets: readonly BucketRecord[]): Promise<LoginVerdict> {
-    const { parts, missingSupport } = this.#options;
+    const { parts } = this.#options;
     const credential = await this.#authenticate(login);
     if (credential === undefined) return { refusal: UNKNOWN };
-    const unsupported = missingSupport();
-    if (unsupported !== undefined) return { refusal: unsupported };
     const context = { requestId: '', natsClient: { address: login.address }, ...callerFieldsOf(credential) };
     const identity = await identityOf(parts, context);
     const { accountId: account } = credential;

@@ -41,9 +41,7 @@ let bench;
 beforeAll(async () => {
   bench = await startStsBench();
 });
-afterEach(() =>
-  Object.assign(bench.hooks, { onBarrier: () => {}, missingSupport: undefined, isFinalized: true }),
-);
+afterEach(() => Object.assign(bench.hooks, { onBarrier: () => {} }));
 afterAll(() => bench.close());
 
 const assume = (keys, RoleArn, more = {}) =>
@@ -133,7 +131,6 @@ describe('AssumeRole', () => {
 
   test('accepts parameters that ask for nothing, as Iceberg catalogs and SDKs send them', async () => {
     const empty = { Tags: [], TransitiveTagKeys: [], PolicyArns: [] };
-    bench.hooks.isFinalized = false;
     expect(await outcomeOf(assume(OWNER, bench.roles.add(OWN_ACCOUNT), empty))).toBe('ok');
     const reply = await assume(OWNER, undefined, { ...empty, RoleSessionName: 'iceberg', ExternalId: 'id' });
     expect(await identityOf(keysOf(reply))).toMatchObject({ Arn: OWNER_ARN });
@@ -209,17 +206,6 @@ test("a user that is not the cluster's own gets its identity, but no session", a
   expect(await outcomeOf(sessionToken(GUEST))).toBe(DENIED);
   const arn = bench.roles.add({ Principal: { AWS: Arn } }, { trustedIds: { [Arn]: '' } });
   expect(await outcomeOf(assume(GUEST, arn))).toBe(DENIED);
-});
-
-test('no session is issued while a node of an earlier release would ignore its limits', async () => {
-  bench.hooks.missingSupport = 'Upgrade every node.';
-  const requests = [
-    sessionToken(OWNER),
-    assume(OWNER, bench.roles.add(OWN_ACCOUNT)),
-    exchange(bench.roles.add(FEDERATED)),
-  ];
-  const messages = await Promise.all(requests.map((request) => request.catch(({ message }) => message)));
-  expect(messages).toEqual(Array(3).fill('Upgrade every node.'));
 });
 
 describe('over NATS', () => {

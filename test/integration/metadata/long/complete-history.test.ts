@@ -72,7 +72,7 @@ test('a new stream keeps every overwrite, also in an account with limits, and KV
   expect(entries).toBe(OVERWRITES);
 });
 
-test('the stream of an earlier release keeps its limit until the last member is upgraded', async () => {
+test('the stream of an earlier release keeps its limit until the cluster version is raised', async () => {
   nats = await startNats({ servers: 3 });
   const first = await open(1);
   await first.register(2, undefined);
@@ -88,11 +88,11 @@ test('the stream of an earlier release keeps its limit until the last member is 
   await until(async () => looks > looksBefore + 3);
   expect(await overwrite('before')).toBe(8);
   expect(plane.history.completeFrom()).toBeUndefined();
-  expect(plane.history.problem()).toMatch(/node 2 does not support.*Upgrade every node/);
+  expect(plane.history.problem()).toMatch(/does not keep every change yet/);
   expect((await streams.info(METADATA_STREAM)).config.max_msgs).toBe(-1);
 
   const limitedTo = plane.localSequence;
-  await register(2, VERSION_3_CAPABILITIES);
+  await plane.version.raise();
   await until(async () => plane.history.problem() === undefined);
   const completeFrom = plane.history.completeFrom();
   expect(completeFrom).toBeGreaterThan(limitedTo);
@@ -105,9 +105,6 @@ test('the stream of an earlier release keeps its limit until the last member is 
   await streams.update(METADATA_STREAM, { max_msgs_per_subject: 7 });
   await until(async () => plane.history.completeFrom() > loweredAt);
   expect(await overwrite('again')).toBe(OVERWRITES);
-
-  await register(3, undefined);
-  expect(plane.history.problem()).toMatch(/node 3 does not support/);
 });
 
 test('nodes that join after the limit was lowered by hand do not outvote the contents of a snapshot', async () => {

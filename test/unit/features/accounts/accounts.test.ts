@@ -11,7 +11,7 @@ const FIRST_ID = 100_000_000_000;
 const idOf = (number) => String(FIRST_ID + number);
 
 /** The random source proposes the ids of `numbers` in turn. */
-function accountsWith({ numbers = [], isFinalized = true, spinifex = () => undefined }) {
+function accountsWith({ numbers = [], spinifex = () => undefined }) {
   let stored;
   const table = { get: () => stored, change: async (_name, edit) => void (stored = await edit(stored)) };
   const listing = (...ids) => ({ list: () => ids.map((number) => ({ account: idOf(number) })) });
@@ -22,7 +22,7 @@ function accountsWith({ numbers = [], isFinalized = true, spinifex = () => undef
     quotaOf: (account) => (account === idOf(4) ? {} : undefined),
   };
   const metadata = {
-    ...{ records: () => table, members: { isFinalized }, room: { require: () => {} }, usage },
+    ...{ records: () => table, room: { require: () => {} }, usage },
     ...{ accessKeys: listing(5), roles: listing(6), providers: listing(7), kmsKeys: listing(8) },
   };
   const node = {
@@ -58,16 +58,11 @@ test.each([1, 2, 3, 5, 6, 7, 8])('account %d owns something, and is not deleted'
   await expect(accounts.delete({ account: idOf(number) })).rejects.toMatchObject({ code: 'DeleteConflict' });
 });
 
-test('nothing is stored while Spinifex cannot answer, or before the upgrade is finalized', async () => {
+test('nothing is stored while Spinifex cannot answer', async () => {
   const unreachable = { numbers: [10], spinifex: () => Promise.reject(new Error('unavailable')) };
-  for (const [options, message] of [
-    [unreachable, 'unavailable'],
-    [{ isFinalized: false }, 'upgrade finalize'],
-  ]) {
-    const { accounts, table } = accountsWith(options);
-    await expect(accounts.create({ name: 'acme' })).rejects.toThrow(message);
-    expect(table.get()).toBeUndefined();
-  }
+  const { accounts, table } = accountsWith(unreachable);
+  await expect(accounts.create({ name: 'acme' })).rejects.toThrow('unavailable');
+  expect(table.get()).toBeUndefined();
 });
 
 test('the record is that of the golden sample', async () => {

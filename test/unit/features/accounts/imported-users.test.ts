@@ -2,15 +2,12 @@
 
 import { randomBytes } from 'node:crypto';
 import { expect, jest, test } from '@jest/globals';
-import { AccessKeys } from '../../../../src/auth/access-keys.ts';
-import { IS_SNAPSHOT_KEY } from '../../../../src/auth/policy/condition-keys.ts';
-import { evaluate, parseIdentityPolicy } from '../../../../src/auth/policy/document.ts';
+import { sumOf, withoutExplicitDenies } from '../../../../src/auth/policy/inline-sum.ts';
 import { SecretCipher } from '../../../../src/auth/secret-cipher.ts';
 import { silentLogger as logger } from '../../../../src/base/platform/log.ts';
 import { systemRandom as random } from '../../../../src/base/platform/random.ts';
 import { KEY_CACHE_MS } from '../../../../src/cluster/access-key-records.ts';
 import { withStatus } from '../../../../src/cluster/key-removal.ts';
-import { VERSION_3_CAPABILITIES } from '../../../../src/contracts/cluster-version.ts';
 import { ImportedUsers } from '../../../../src/features/accounts/imported-users.ts';
 import { namesParent, suffixedName } from '../../../../src/features/keys/service-accounts.ts';
 import { allow, policyOf } from '../../../support/tenants/policies.ts';
@@ -23,7 +20,7 @@ const SECOND = userOf('s3:PutObject', {
   expires: '2099-01-01T00:00:00.000Z',
 });
 
-function bench(clusterVersion = 5) {
+function bench() {
   const records = new Map();
   const limit = { writes: Infinity };
   const write = (record) => {
@@ -41,22 +38,18 @@ function bench(clusterVersion = 5) {
   };
   const cipher = new SecretCipher(randomBytes(32));
   const iam = {
-    clusterVersion: () => clusterVersion,
     keys,
     random,
     logger,
-    isFinalized: () => true,
     requireCapacity: () => {},
     buckets: () => [],
     removal: { wasRemoved: () => false, forget: async () => {} },
   };
   const service = { nowMs: () => 0, identities: { identityOf: () => undefined } };
-  const nodes = [1, 2].map((id) => ({ id, capabilities: [...VERSION_3_CAPABILITIES, 'imported-users'] }));
   const clock = { sleep: async (_delayMs) => {} };
   const endRolesOf = jest.fn(async () => []);
   const users = new ImportedUsers({
     keys,
-    members: { list: () => nodes },
     cipher,
     iam,
     service,
@@ -73,7 +66,7 @@ function bench(clusterVersion = 5) {
     return { ...FIRST, secret_access_key: cipher.decrypt('app', key.secret), policy, expires };
   };
   const put = (user, flags = {}) => users.put({ account, access_key_id: 'app', user, ...flags });
-  return { clock, endRolesOf, limit, nodes, usable, put, records, cipher };
+  return { clock, endRolesOf, limit, usable, put, records, cipher };
 }
 
 test.each([
@@ -102,15 +95,14 @@ test.each([
   ['is disabled', { ...FIRST, is_active: false }],
   ['has left the source', undefined],
 ])('a repetition ends the role sessions of a key that %s', async (_, wanted) => {
-  for (const { endRolesOf, put, usable } of [bench(4), bench(5)]) {
-    await put(FIRST);
-    endRolesOf.mockRejectedValueOnce(new Error('interrupted'));
-    await expect(put(wanted)).rejects.toThrow('interrupted');
-    await put(wanted, { dry_run: true });
-    expect([usable(), endRolesOf.mock.calls.length]).toEqual([undefined, 1]);
-    await put(wanted);
-    expect(endRolesOf).toHaveBeenCalledTimes(2);
-  }
+  const { endRolesOf, put, usable } = bench();
+  await put(FIRST);
+  endRolesOf.mockRejectedValueOnce(new Error('interrupted'));
+  await expect(put(wanted)).rejects.toThrow('interrupted');
+  await put(wanted, { dry_run: true });
+  expect([usable(), endRolesOf.mock.calls.length]).toEqual([undefined, 1]);
+  await put(wanted);
+  expect(endRolesOf).toHaveBeenCalledTimes(2);
 });
 
 test('a repetition keeps the role sessions of a user that was given another key', async () => {
@@ -148,18 +140,6 @@ test.each([
   expect((await put({ ...FIRST, ...after }, { dry_run: true })).adds_no_access).toBe(expected);
 });
 
-test('before version 5, no new field is stored, and an inactive key must be restored', async () => {
-  const { usable, put, records } = bench(4);
-  await put(FIRST);
-  await put({ ...SECOND, name: 'other=app' });
-  expect(usable().secret_access_key).toBe(SECOND.secret_access_key);
-  await put(undefined);
-  expect(JSON.stringify([...records])).not.toMatch(/awaitsImport|importedAs/);
-  expect([(await put(SECOND)).turned_off, usable()]).toEqual(['key', undefined]);
-  await put(SECOND, { restore: true });
-  expect(usable()).toBeDefined();
-});
-
 test.each([3, 60, 128])('the name of a service account tells its parent of %i characters', (length) => {
   const parent = 'p'.repeat(length);
   for (const name of [`${parent}=job-key`.slice(0, 64), suffixedName(`${parent}=job-key`, 'job-key')])
@@ -171,49 +151,10 @@ test.each([3, 60, 128])('the name of a service account tells its parent of %i ch
   expect(namesParent(suffixedName(`${parent}2`, `${parent}2`), `${parent}2`, parent)).toBe(false);
 });
 
-test('while a node of 0.4.0 is a member, a key can be deactivated but not imported', async () => {
-  const { nodes, usable, put } = bench();
-  await put(FIRST);
-  nodes[1].capabilities = VERSION_3_CAPABILITIES;
-  const refusal = { code: 'InvalidRequest', message: expect.stringMatching(/node 2 .*Upgrade every node/) };
-  await expect(put(SECOND, { dry_run: true })).rejects.toMatchObject(refusal);
-  await expect(put(SECOND)).rejects.toMatchObject(refusal);
-  expect(usable()).toEqual(FIRST);
-  await put(undefined);
-  expect(usable()).toBeUndefined();
+test('a document with explicit denials, from below cluster version 5, gives way to the inline policies', () => {
+  const Statement = [{ Effect: 'Allow', Action: 's3:GetObject', Resource: '*' }];
+  const policies = [{ name: 'own', document: JSON.stringify({ Version: '2012-10-17', Statement }) }];
+  const stored = '{"Id":"for-cluster-version-4","Statement":[{"Effect":"Deny","Action":"*","Resource":"*"}]}';
+  expect(withoutExplicitDenies(stored, policies)).toBe(sumOf(policies));
+  expect(withoutExplicitDenies('{}', policies)).toBe('{}');
 });
-
-test.each([
-  ['a small policy', 1, ['allow', 'deny', 'deny', 'deny']],
-  ['a policy near the size limit', 50, ['deny', 'deny', 'deny', 'deny']],
-])(
-  'before version 5, %s leaves nothing for a bucket policy to grant under 0.4.0',
-  async (_, count, earlier) => {
-    const { put, usable, records, cipher } = bench(4);
-    const Resource = Array.from(
-      { length: count },
-      (_one, at) => `arn:aws:s3:::b${at}/${'x'.repeat(10 * at)}*`,
-    );
-    const Condition = { Bool: { 'aws:SecureTransport': 'true' } };
-    const policy = policyOf(
-      { ...allow('s3:GetObject'), Resource, Condition: { Bool: { [IS_SNAPSHOT_KEY]: ['false'] } } },
-      { ...allow('s3:PutObject'), Condition },
-    );
-    await put({ ...FIRST, policy });
-    const verdictsOf = (parsed) =>
-      ['getobject b0', 'getobject public', 'abortmultipartupload b0', 'putobject b0'].map((text) => {
-        const [action, bucket] = text.split(' ');
-        const request = { action: `s3:${action}`, resource: `arn:aws:s3:::${bucket}/k` };
-        return evaluate(parsed, {
-          ...request,
-          caller: { arns: [] },
-          values: (key) => String(key === 'aws:securetransport'),
-        });
-      });
-    expect(verdictsOf(parseIdentityPolicy(usable().policy))).toEqual(earlier);
-    const find = (id) => records.get(id);
-    const keys = new AccessKeys({ records: { find, findUser: find }, cipher, nowMs: () => 0, logger });
-    const { policies } = keys.identityOf(account, `arn:aws:iam::${account}:user/app`);
-    expect(verdictsOf(policies[0])).toEqual(['allow', 'deny', 'deny', 'allow']);
-  },
-);

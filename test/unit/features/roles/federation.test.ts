@@ -18,10 +18,9 @@ const AUTH0 = 'acme.eu.auth0.com/';
 const arnOf = (host) => `arn:aws:iam::${account}:oidc-provider/${host}`;
 let role;
 let provider;
-let isFinalized;
 
 beforeEach(() => {
-  [role, isFinalized] = [undefined, true];
+  role = undefined;
 });
 
 function create(host, settings) {
@@ -35,9 +34,7 @@ function create(host, settings) {
     roles,
     providers: { get: (_account, name) => (name === providerName(provider.issuer) ? provider : undefined) },
     isSpinifexRole: async () => false,
-    missingSupport: () => undefined,
     hasBucket: () => true,
-    isFinalized: () => isFinalized,
     clock: systemClock,
     random: systemRandom,
     logger: silentLogger,
@@ -111,19 +108,6 @@ describe('the ARN and the condition keys of a provider', () => {
     const lists = [arn, [`${arn}2`, arn], [`${arn}2`], undefined];
     const outcomes = lists.map((roles) => admits('ann', { 'https://aws.amazon.com/roles': roles }));
     expect(outcomes).toEqual([true, true, false, false]);
-  });
-
-  test('that the previous release would misread are not stored before finalize', async () => {
-    isFinalized = false;
-    const short = arnOf(AUTH0.slice(0, -1));
-    for (const attempt of [
-      () => trusting(AUTH0, undefined),
-      () => trusting(AUTH0, { StringEquals: { [`${AUTH0}:sub`]: 'ann' } }, short),
-      () => trusting(GOOGLE, { StringEquals: { [`${GOOGLE}:sub`]: '1' } }, GOOGLE),
-    ])
-      await expect(attempt()).rejects.toThrow('upgrade finalize');
-    await create(AUTH0, { trust: { provider: arnOf(AUTH0), subjects: ['ann'] } });
-    expect(admits('ann')).toBe(true);
   });
 });
 

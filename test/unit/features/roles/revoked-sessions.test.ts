@@ -86,7 +86,6 @@ test('no number of revocations keeps another from being stored', async () => {
 });
 
 test('a revoked session stays invalid when the wrong date of its issue arrives', async () => {
-  parts.view.decoded.clusterVersion = 5;
   const revokedSessions = new RevokedSessions(parts);
   const wrongClock = { nowMs: () => 4e12 };
   const key = { accessKeyId: 'KEY', secretAccessKey: 'secret', accountId: '111122223333' };
@@ -105,6 +104,4 @@ test('a revoked session stays invalid when the wrong date of its issue arrives',
   expect(revokedSessions.has(claims.id)).toBe(false);
   await expect(sessions.identityOf(credential.sessionToken)).rejects.toThrow('older than any session');
   expect(await sessions.identityOf((await issue()).credential.sessionToken)).toBeDefined();
-  parts.view.decoded.clusterVersion = 4;
-  expect((await issue()).claims).not.toHaveProperty('hour');
 });

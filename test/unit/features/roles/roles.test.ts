@@ -54,9 +54,7 @@ beforeEach(() => {
     arnOfKey: (id) =>
       id === 'CONFIGURED' ? userArn(id) : [...keys.keys()].find((arn) => arn.endsWith(`/${id}`)),
     isSpinifexRole: async ({ name }) => name === 'spinifex',
-    missingSupport: () => undefined,
     hasBucket: (name) => !name.startsWith('missing'),
-    isFinalized: () => true,
     clock: systemClock,
     random: systemRandom,
     logger: silentLogger,
@@ -323,20 +321,7 @@ describe('a role is refused', () => {
     expect(stored.size).toBe(0);
   });
 
-  test('while a node is outdated, which does not prevent revoking or deleting', async () => {
-    await create({ trust });
-    parts.missingSupport = () => 'Upgrade every node.';
-    await expect(create({ trust, name: 'second' })).rejects.toThrow('Upgrade every node.');
-    await expect(admin.set({ ...ROLE, read_only: true })).rejects.toThrow('Upgrade every node.');
-    expect((await admin.revokeSessions(ROLE)).generation).toBe(1);
-    await admin.delete(ROLE);
-    expect(stored.size).toBe(0);
-  });
-
-  test('with a limit on the age of keys, until the upgrade is finalized', async () => {
-    parts.isFinalized = () => false;
-    await expect(create({ trust, max_key_seconds: 7_200 })).rejects.toThrow('upgrade finalize');
-    parts.isFinalized = () => true;
+  test('but not a limit on the age of keys, which later changes keep', async () => {
     await create({ trust, max_key_seconds: 7_200 });
     expect(await admin.set({ ...ROLE, description: 'kept' })).toMatchObject({ max_key_seconds: 7_200 });
   });

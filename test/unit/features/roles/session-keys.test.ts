@@ -2,7 +2,6 @@
 
 import { expect, test } from '@jest/globals';
 import { evaluate, parseIdentityPolicy } from '../../../../src/auth/policy/document.ts';
-import { policyOperations } from '../../../../src/s3/service/policy/operations.ts';
 
 const ACCOUNT = '111122223333';
 const SUBJECT = 'id.example.org:sub';
@@ -25,28 +24,4 @@ test.each([
   const values = (key) => (key === 'aws:userid' ? 'sam' : undefined);
   const question = { action: 's3:getobject', resource: 'arn:aws:s3:::photos/cat', caller, values };
   expect(evaluate(parseIdentityPolicy(document(...statements)), question)).toBe(verdict);
-});
-
-test.each([
-  { Resource: HOME },
-  { Resource: 'arn:aws:s3:::photos/${id.example.org:email}' },
-  { Condition: { StringEquals: { [SUBJECT]: 'sam' } } },
-])('a bucket policy with %j is refused while a node could not read it', async (more) => {
-  const bucket = { name: 'photos', account: ACCOUNT, state: 'active' };
-  const { PutBucketPolicy } = policyOperations({
-    buckets: { head: async () => bucket },
-    identities: { identityOf: () => undefined },
-    accounts: { principalOf: () => undefined },
-    rateLimits: { admitTo: () => undefined },
-    sts: { missingSupport: () => 'Upgrade every node.' },
-    snapshots: { historyProblem: () => undefined },
-    userKeys: { refuseAsPrincipals: () => undefined },
-    everyAccountPrincipals: new Set(),
-  });
-  const Policy = document({ ...ALL, Principal: { AWS: ACCOUNT }, ...more });
-  const call = { context: { accountId: ACCOUNT }, parameters: { Bucket: 'photos', Policy } };
-  await expect(PutBucketPolicy(call)).rejects.toMatchObject({
-    code: 'MalformedPolicy',
-    message: expect.stringContaining('Upgrade every node.'),
-  });
 });

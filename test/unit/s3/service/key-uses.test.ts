@@ -14,7 +14,7 @@ const arnOf = (id) => `arn:aws:iam::${ACCOUNT}:user/${id}`;
 
 function twoNodes() {
   const [clock, records, listeners] = [new TestClock(), new Map(), new Map()];
-  const state = { writes: 0, isFinalized: true, isAvailable: true, keys: new Set(['KEY']) };
+  const state = { writes: 0, isAvailable: true, keys: new Set(['KEY']) };
   const table = {
     read: async (group) => records.get(group),
     change: async (group, changed) => {
@@ -38,7 +38,6 @@ function twoNodes() {
       ...{ table, connection, self, clock, nodes: () => [1, 2], logger: silentLogger },
       time: timeOf(clock),
       arnOfKey: (id) => (state.keys.has(id) ? arnOf(id) : undefined),
-      isFinalized: () => state.isFinalized,
     });
     const { GetObject } = uses.tracking({ GetObject: () => undefined });
     return {
@@ -70,21 +69,18 @@ test('sessions and unsigned headers are no use of a key, and foreign principals 
   expect([await one.lastMs(), state.writes, clock.pending]).toEqual([undefined, 0, 0]);
 });
 
-test.each(['isFinalized', 'isAvailable'])(
-  'a use stays in memory until the metadata %s',
-  async (condition) => {
-    const { one, two, clock, state } = twoNodes();
-    state[condition] = false;
-    one.request();
-    await clock.advance(PERIOD_MS);
-    expect([await two.lastMs(), state.writes]).toEqual([1000, 0]);
-    two.request();
-    two.request();
-    state[condition] = true;
-    await clock.advance(PERIOD_MS);
-    expect([await one.lastMs(), state.writes]).toEqual([1000 + PERIOD_MS, 2]);
-  },
-);
+test('a use stays in memory until the metadata is available', async () => {
+  const { one, two, clock, state } = twoNodes();
+  state.isAvailable = false;
+  one.request();
+  await clock.advance(PERIOD_MS);
+  expect([await two.lastMs(), state.writes]).toEqual([1000, 0]);
+  two.request();
+  two.request();
+  state.isAvailable = true;
+  await clock.advance(PERIOD_MS);
+  expect([await one.lastMs(), state.writes]).toEqual([1000 + PERIOD_MS, 2]);
+});
 
 test('a write drops the keys of its group that no longer exist', async () => {
   const { one, clock, records } = twoNodes();

@@ -306,7 +306,6 @@ test('with many revocations in the cluster, a tenant can delete a user but creat
     return before;
   };
   const iam = {
-    isFinalized: () => true,
     logger: silentLogger,
     ownKeys: { find: () => ({ principalArn }) },
     revokedSessions: { count: () => 20_000 },

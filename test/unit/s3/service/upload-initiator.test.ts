@@ -12,12 +12,10 @@ const WRITER = { principalArn: `arn:aws:iam::${ACCOUNT}:user/writer` };
 const Statement = { Effect: 'Allow', Action: 's3:PutObject', Resource: '*' };
 
 test.each([
-  [5, 'first', 'ok'],
-  [5, 'later', 'AccessDenied'],
-  [4, 'first', 'ok'],
-])('at cluster version %i, the %s user of a name gets %s', async (clusterVersion, userId, outcome) => {
+  ['first', 'ok'],
+  ['later', 'AccessDenied'],
+])('the %s user of a name gets %s', async (userId, outcome) => {
   const stores = new ObjectBench();
-  stores.metadata.members.clusterVersion = clusterVersion;
   const user = {
     caller: { accountId: ACCOUNT, arns: [WRITER.principalArn], actsAsAccount: false },
     policies: [parseIdentityPolicy(JSON.stringify({ Version: '2012-10-17', Statement }))],
@@ -27,7 +25,7 @@ test.each([
   const { UploadId } = (await bench.ask('CreateMultipartUpload', WHERE, WRITER)).result;
   const bucket = await bench.buckets.head(WHERE.Bucket);
   const { upload } = await stores.multipart.listParts({ bucket, key: WHERE.Key, uploadId: UploadId }, 0, 1);
-  expect('initiatorId' in upload).toBe(clusterVersion === 5);
+  expect(upload.initiatorId).toBe('first');
   user.userId = userId;
   for (const operation of ['ListParts', 'AbortMultipartUpload']) {
     const reply = bench.ask(operation, { ...WHERE, UploadId }, WRITER);

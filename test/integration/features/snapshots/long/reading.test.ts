@@ -239,29 +239,6 @@ describe('access to a snapshot', () => {
     ]);
   });
 
-  test('cannot be named in a policy while a node would not understand that', async () => {
-    const Bucket = await bench.newBucket();
-    const service = bench.serviceWith({ snapshots: { historyProblem: () => 'Upgrade node 2.' } });
-    const Condition = { Bool: { 'predastore:IsSnapshot': 'true' } };
-    const Statement = [
-      {
-        Effect: 'Deny',
-        Principal: '*',
-        Action: 's3:ListBucket',
-        Resource: `arn:aws:s3:::${Bucket}`,
-        Condition,
-      },
-    ];
-    const refusal = await service.refusal('PutBucketPolicy', {
-      Bucket,
-      Policy: JSON.stringify({ Statement }),
-    });
-    expect(refusal).toMatchObject({
-      code: 'MalformedPolicy',
-      message: expect.stringContaining('Upgrade node 2.'),
-    });
-  });
-
   test('is not granted by an ACL', async () => {
     const Bucket = await bench.newBucket({ ObjectOwnership: 'ObjectWriter' });
     const open = { ACL: 'public-read' };

@@ -102,9 +102,9 @@ test.each(['after', 'during'])('a schedule fails if its holder is revoked %s its
   const { name, id, generation } = await putRole(plane, account, allowing('s3:*'));
   // The holder of a chained session does not follow from its role.
   const role = { name, id, generation, sessionName: 'chained', assumedBy: 'another role' };
-  const request = { account, role, durationSeconds: 900, caller: { userId: when }, isFinalized: true };
+  const request = { account, role, durationSeconds: 900, caller: { userId: when } };
   const { principalArn, sessionToken } = (await sessions.issueSession(request)).credential;
-  const revocations = new Revocations({ ...plane, members: { isFinalized: true } }, silentLogger, {
+  const revocations = new Revocations(plane, silentLogger, {
     latestMs: Date.now,
   });
   const revoke = () => revocations.endRoleSessions(when, []);

@@ -60,7 +60,7 @@ beforeAll(async () => {
   bench = await startStsBench([WILDCARD, READER, BARRED, BROKER]);
 });
 beforeEach(() => {
-  Object.assign(bench.hooks, { isFinalized: true, claims: {} });
+  Object.assign(bench.hooks, { claims: {} });
   return setBucketPolicy({ Effect: 'Deny', Principal: '*', Action: 's3:PutBucketCORS' });
 });
 afterAll(() => bench.close());
@@ -199,8 +199,6 @@ describe('AssumeRoleWithWebIdentity', () => {
       bench.roles.add({ ...OWN_ACCOUNT, ...when('aws:PrincipalTag/team', 'blue', 'StringNotEquals') });
     const outcomes = [ignored, untagged].map((reply) => outcomeOf(assume(unlessBlue(), {}, keysOf(reply))));
     expect(await Promise.all(outcomes)).toEqual([DENIED, 'ok']);
-    bench.hooks.isFinalized = false;
-    expect(await read(exchange(PLAIN, NESTED, {}))).toBe(DENIED);
   });
 
   test('a role with a condition on tags needs sts:TagSession', async () => {
@@ -219,14 +217,6 @@ describe('AssumeRoleWithWebIdentity', () => {
     { [SOURCE]: 'not valid' },
   ])('refuses the claims %j', async (claims) => {
     expect(await outcomeOf(exchange(TAGGED, claims))).toBe('400 InvalidIdentityTokenException');
-  });
-
-  test('until the upgrade is finalized, only a role that does not depend on them has sessions', async () => {
-    bench.hooks.isFinalized = false;
-    await setBucketPolicy(ONLY_BLUE);
-    await expect(exchange(TAGGED, NESTED, FOR_BLUE)).rejects.toThrow('upgrade finalize');
-    const reply = await exchange(TAGGED, { ...NESTED, [SOURCE]: 'ann' }, {});
-    expect([reply.SourceIdentity, await read(reply)]).toEqual([undefined, DENIED]);
   });
 });
 
@@ -295,12 +285,4 @@ describe('a bucket policy', () => {
     await setBucketPolicy({ Effect: 'Deny', Principal: '*', ...when('aws:RequestTag/team', 'red') });
     expect(await read(blue(OWNER))).toBe(DENIED);
   });
-});
-
-test('a request for them is refused until the upgrade is finalized', async () => {
-  bench.hooks.isFinalized = false;
-  const arn = bench.roles.add(TAGGING);
-  await expect(assume(arn, BLUE)).rejects.toThrow('upgrade finalize');
-  await expect(assume(arn, { SourceIdentity: 'ann' })).rejects.toThrow('upgrade finalize');
-  await expect(federate(OWNER)).rejects.toThrow('upgrade finalize');
 });
