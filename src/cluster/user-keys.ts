@@ -19,7 +19,7 @@ import { SECRET_REPEAT_MINUTES } from '../contracts/accounts.ts';
 import { importedKeyOf } from '../contracts/iam.ts';
 import { isFirstKeyOf, type KeyDerivation } from '../contracts/key-derivation.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
-import { deniedBecause, invalidRequest, S3Error } from '../contracts/s3-errors.ts';
+import { deniedBecause, S3Error } from '../contracts/s3-errors.ts';
 import { SESSION_ID_PREFIX, type AssumedRole } from '../contracts/sessions.ts';
 import { ACCESS_KEYS_MAX } from '../base/core/limits.ts';
 import { isoTimeMs } from '../base/core/time-text.ts';
@@ -45,7 +45,7 @@ const KEYS_PER_ACCOUNT_MAX = 1000;
 const CLUSTER_KEYS_MAX = ACCESS_KEYS_MAX * 0.9;
 /** Each creation removes at most this many records of keys that have ended. */
 const PURGED_KEYS_MAX = 64;
-/** The age of a new key counts from its creation, also during an upgrade. */
+/** The age of a new key counts from its creation. */
 const NEW_KEY = { finalizedMs: 0 } as const;
 const NAMED_KEYS = new RegExp(`(?<=:user/|")${ACCESS_KEY_PREFIX}[A-Z2-7]{16}(?=")`, 'g');
 
@@ -54,9 +54,6 @@ export interface UserKeysParts extends Pick<Runtime, 'logger' | 'random'> {
   readonly roleTables: RoleTables;
   readonly configured: ConfiguredCredentials;
   readonly cipher: SecretCipher;
-  /** Why the cluster cannot store these keys yet; undefined if it can. */
-  readonly missingSupport: () => string | undefined;
-  readonly isFinalized: () => boolean;
   readonly time: TrustedTime;
 }
 
@@ -168,7 +165,7 @@ export class UserKeys implements UserKeyStore {
     );
   }
 
-  /** When the key of a role expires. Undefined for other keys, and if it has no role or no date yet. */
+  /** When the key of a role expires. Undefined for other keys, and if it has no role. */
   readonly roleKeyExpiry = (key: RoleKey): string | undefined =>
     this.#expiryOf(key, this.#parts.roleTables.members);
 
@@ -190,8 +187,8 @@ export class UserKeys implements UserKeyStore {
     const { account } = caller;
     if ('role' in caller) {
       const person = this.#personOf(caller.sessionId, caller.role);
-      const issued = this.#parts.isFinalized() && { issuedMs: caller.issuedMs };
-      if (person !== undefined) return { ...person, account, derived: { ...person.derived, ...issued } };
+      if (person !== undefined)
+        return { ...person, account, derived: { ...person.derived, issuedMs: caller.issuedMs } };
     } else {
       const derived = this.#derivedFromKey(caller.keyId, account);
       if (derived !== undefined) return { account, derived };
@@ -262,7 +259,6 @@ export class UserKeys implements UserKeyStore {
   async #create(user: User, confirm: () => Promise<unknown>): ReturnType<KeysOfUser['create']> {
     const { keys, cipher, time, random, logger } = this.#parts;
     const { account, derived } = user;
-    this.#requireSupport();
     await this.#purgeEnded(account);
     if (keys.count() >= CLUSTER_KEYS_MAX)
       throw new S3Error('LimitExceeded', 'The cluster has too many access keys. Ask its operator.');
@@ -351,13 +347,7 @@ export class UserKeys implements UserKeyStore {
       );
     const record = this.#parts.keys.get(id);
     if (record === undefined || !this.#isOf(user, record)) throw noSuchKey(id);
-    this.#requireSupport();
     return record;
-  }
-
-  #requireSupport(): void {
-    const problem = this.#parts.missingSupport();
-    if (problem !== undefined) throw invalidRequest(problem);
   }
 }
 

@@ -57,12 +57,6 @@ export function levelOfAction(action: string): ActionLevel | undefined {
   return LEVELS.get(action);
 }
 
-/** Whether a pattern matches snapshot actions and no others. Earlier releases reject such a bucket policy. */
-export function isOnlyOfSnapshots(matches: (action: string) => boolean): boolean {
-  const own = new Map(table('bucket', SNAPSHOT_ACTIONS));
-  return [...LEVELS.keys()].filter(matches).every((action) => own.has(action));
-}
-
 /** The known actions that a pattern names, in lower case. */
 export function actionsNamedBy(pattern: string): readonly string[] {
   const lowerCase = pattern.toLowerCase();

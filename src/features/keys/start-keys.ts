@@ -1,8 +1,6 @@
 // Starts the access keys that are created while the cluster runs.
 
 import { ConfiguredCredentials } from '../../auth/credentials.ts';
-import { storageNodes } from '../../contracts/config/config.ts';
-import { missingSupport } from '../../contracts/cluster-version.ts';
 import { AccessKeyChanges } from '../../cluster/access-key-changes.ts';
 import { UserKeys } from '../../cluster/user-keys.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -32,8 +30,6 @@ export function startKeys(
     configured,
     time,
     roleTables: metadata,
-    missingSupport: () => missingSupport(metadata.members, storageNodes(config)),
-    isFinalized: () => metadata.members.isFinalized,
   });
   const revocations = new Revocations(metadata, common.logger, time);
   const removal = new UserRemoval(metadata, revocations, common.logger);

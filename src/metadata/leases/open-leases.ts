@@ -20,7 +20,6 @@ export function openLeases(parts: LeaseParts) {
   const acknowledgements = new Acknowledgements({ ...parts, startedAt: members.ownStartedAt });
   const records = new LeasedRecords({ ...parts, acknowledgements });
   const holds = new ChangeHolds({ ...parts, acknowledgements });
-  members.onChange(() => records.noteMemberChange());
   const close = (): void => {
     records.close();
     acknowledgements.close();

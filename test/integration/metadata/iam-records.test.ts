@@ -66,8 +66,6 @@ test('a key that a user rotates can delete the previous key of that user, but no
     time: timeOf(clock),
     configured: new ConfiguredCredentials([]),
     cipher: new SecretCipher(Buffer.alloc(32, 1)),
-    missingSupport: () => undefined,
-    isFinalized: () => true,
     ...{ clock, random, logger },
   });
   const keysOf = (keyId, other) => userKeys.keysOf({ account, keyId }, other);

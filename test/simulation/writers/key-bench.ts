@@ -25,10 +25,7 @@ export function useAccount(id) {
   account = id;
 }
 
-export async function nodeOf(
-  index,
-  { credentials = [], missingSupport = () => undefined, finalized = true } = {},
-) {
+export async function nodeOf(index, { credentials = [] } = {}) {
   const { metadata, process, objects, multipart, buckets, view } = cluster.nodes[index];
   const { clock } = process;
   const keys = metadata.accessKeys;
@@ -53,11 +50,9 @@ export async function nodeOf(
     configured,
     time,
     roleTables: metadata,
-    missingSupport,
-    isFinalized: () => finalized,
   });
   const isConfigured = (id) => configured.find(id) !== undefined;
-  const revocations = new Revocations({ ...metadata, members: { isFinalized: finalized } }, logger, time);
+  const revocations = new Revocations(metadata, logger, time);
   const admin = new AccessKeyChanges({
     ...common,
     rolesOfTenant: () => [],

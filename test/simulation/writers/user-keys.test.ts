@@ -239,15 +239,6 @@ story('a key with the admin API is neither deleted nor deactivated through IAM',
   expect(await outcome(remove(ordinary, ordinary))).toBe('OK');
 });
 
-story('nothing is changed while a node runs an earlier release', async () => {
-  const first = await firstKey();
-  const mixed = await nodeOf(1, { missingSupport: () => 'Upgrade every node.' });
-  for (const operation of ['CreateAccessKey', 'UpdateAccessKey', 'DeleteAccessKey'])
-    await expect(ask(first, operation, { AccessKeyId: first, Status: 'Inactive' }, mixed)).rejects.toThrow(
-      'Upgrade',
-    );
-});
-
 describe('a key of the configuration', () => {
   const configured = (fields = {}) =>
     nodeOf(1, {

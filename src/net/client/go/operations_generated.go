@@ -350,8 +350,7 @@ func (c *Client) FinishSignIn(ctx context.Context, input *FinishSignInInput) (*F
 
 // ForkBucket creates a bucket from a snapshot, and adds one page of its objects without copying
 // their data. The bucket answers ForkIncomplete until the last page is done. A repeated call
-// resumes the fork. From cluster version 6 on, each call holds the snapshot against its schedule
-// for 4 days.
+// resumes the fork. Each call holds the snapshot against its schedule for 4 days.
 func (c *Client) ForkBucket(ctx context.Context, input *ForkBucketInput) (*ForkBucketOutput, error) {
 	return call[ForkBucketOutput](ctx, c, request{operation: "ForkBucket", input: input})
 }
@@ -827,8 +826,8 @@ func (c *Client) RestoreObject(ctx context.Context, input *RestoreObjectInput) (
 }
 
 // RestoreSnapshot puts one page of the keys that changed since a snapshot back to their state in
-// it. It copies no object data, and repeating a call is harmless. From cluster version 6 on, each
-// call holds the snapshot against its schedule for 4 days.
+// it. It copies no object data, and repeating a call is harmless. Each call holds the snapshot
+// against its schedule for 4 days.
 func (c *Client) RestoreSnapshot(ctx context.Context, input *RestoreSnapshotInput) (*RestoreSnapshotOutput, error) {
 	return call[RestoreSnapshotOutput](ctx, c, request{operation: "RestoreSnapshot", input: input})
 }

@@ -1461,9 +1461,8 @@ type ForkBucketOutput struct {
 	// An earlier call had completed the fork, and this one changed nothing.
 	WasComplete bool
 	// `not-needed`: no schedule took the snapshot. `ends-early`: holds have delayed its deletion almost
-	// as long as they may. `not-finalized`: it is not held, because the cluster version is below 6.
-	// Absent: the release of the node holds no snapshots. Values: held, not-needed, ends-early,
-	// not-finalized.
+	// as long as they may. `not-finalized`: it is not held, because a node of 0.9.0 has answered below
+	// cluster version 6. Values: held, not-needed, ends-early, not-finalized.
 	Hold string
 	// Send it with the next call. Absent: the work is complete.
 	ContinuationToken string
@@ -4224,9 +4223,8 @@ type RestoreSnapshotOutput struct {
 	// Changed keys that already equal the snapshot again.
 	Unchanged int64
 	// `not-needed`: no schedule took the snapshot. `ends-early`: holds have delayed its deletion almost
-	// as long as they may. `not-finalized`: it is not held, because the cluster version is below 6.
-	// Absent: the release of the node holds no snapshots. Values: held, not-needed, ends-early,
-	// not-finalized.
+	// as long as they may. `not-finalized`: it is not held, because a node of 0.9.0 has answered below
+	// cluster version 6. Values: held, not-needed, ends-early, not-finalized.
 	Hold string
 	// Asks for URL encoding of names in XML; echoed, applied by the gateway only. Values: url.
 	EncodingType string

@@ -282,35 +282,28 @@ test('an upload of an archive stays open, and the list says when a rule will abo
   ]);
 });
 
-test.each([5, 6])(
-  'at cluster version %i, uploads record replicas and slow parts, or do not',
-  async (number) => {
-    const stores = new ObjectBench();
-    const { metadata, multipart, context } = stores;
-    Object.defineProperty(metadata.members, 'clusterVersion', { value: number });
-    const service = await benchOn(stores);
-    const bucket = await service.buckets.head('photos');
-    const create = async (origin) => {
-      const request = { Bucket: 'photos', Key: 'k', ReplicaModified: iso(1_000) };
-      const { UploadId } = (await service.ask('CreateMultipartUpload', request, { origin })).result;
-      return (await metadata.uploads.get({ bucketId: bucket.id, key: 'k', uploadId: UploadId })).record;
-    };
-    const [imported, replica] = [await create({}), await create({ authType: 'REST-HEADER' })];
-    expect([imported.replicaModified, replica.replicaModified]).toEqual([
-      undefined,
-      number >= 6 ? iso(1_000) : undefined,
-    ]);
+test('uploads record replicas and slow parts', async () => {
+  const stores = new ObjectBench();
+  const { metadata, multipart, context } = stores;
+  const service = await benchOn(stores);
+  const bucket = await service.buckets.head('photos');
+  const create = async (origin) => {
+    const request = { Bucket: 'photos', Key: 'k', ReplicaModified: iso(1_000) };
+    const { UploadId } = (await service.ask('CreateMultipartUpload', request, { origin })).result;
+    return (await metadata.uploads.get({ bucketId: bucket.id, key: 'k', uploadId: UploadId })).record;
+  };
+  const [imported, replica] = [await create({}), await create({ authType: 'REST-HEADER' })];
+  expect([imported.replicaModified, replica.replicaModified]).toEqual([undefined, iso(1_000)]);
 
-    let nowMs = AT;
-    const body = bodyOf(Buffer.from('part'));
-    Object.assign(context, {
-      clock: Object.create(context.clock, { nowMs: { value: () => (nowMs += MINUTE) } }),
-    });
-    const request = { bucket, key: 'k', uploadId: replica.id, number: 1, requestId: 'q' };
-    const { part } = await multipart.uploadPart(request, body, stores.signal);
-    expect(part.arrived > part.modified).toBe(number >= 6);
-  },
-);
+  let nowMs = AT;
+  const body = bodyOf(Buffer.from('part'));
+  Object.assign(context, {
+    clock: Object.create(context.clock, { nowMs: { value: () => (nowMs += MINUTE) } }),
+  });
+  const request = { bucket, key: 'k', uploadId: replica.id, number: 1, requestId: 'q' };
+  const { part } = await multipart.uploadPart(request, body, stores.signal);
+  expect(part.arrived > part.modified).toBe(true);
+});
 
 test('the samples of the fields of cluster version 6 are readable', () => {
   const sample = (name) => readFileSync(`test/golden/uploads/${name}.json`);
