@@ -11,6 +11,7 @@ import type { NodeId } from '../base/core/ids.ts';
 import type { MemberTable } from '../metadata/tables/member-table.ts';
 import { usesAllDisks } from '../storage/placement/blob-layout.ts';
 import { Pool, type PlacementRing } from '../storage/placement/pool.ts';
+import { hasAutomaticCode } from './layout/code-choice.ts';
 import { withMachineDomains } from './layout/machine-domains.ts';
 import { hasKinds, withKinds } from './layout/ring-kinds.ts';
 
@@ -21,18 +22,27 @@ export class ClusterRing implements PlacementRing {
   #inForce: { readonly record: RingRecord; readonly pool: Pool };
   /** Has the kinds of disk. Built when a kind is first asked for. */
   #withKinds: Pool | undefined;
+  #hasAutomaticCode: boolean;
 
   constructor(config: Config, members: MemberTable) {
     this.#configured = ringOfConfig(config);
     this.#members = members;
     const first = this.#current();
     this.#inForce = { record: first, pool: new Pool(first) };
+    this.#hasAutomaticCode = hasAutomaticCode(members);
     members.onChange(() => {
-      const before = this.epoch;
+      const [before, wasAutomatic] = [this.epoch, this.#hasAutomaticCode];
+      this.#hasAutomaticCode = hasAutomaticCode(members);
       const record = this.#current();
       if (record !== this.#inForce.record) this.#inForce = { record, pool: new Pool(record) };
       this.#withKinds = undefined;
-      if (this.epoch !== before) for (const listener of this.#listeners) listener();
+      // The choice of 1+0 releases the moves that have waited for parity.
+      const releasesMoves =
+        wasAutomatic &&
+        !this.#hasAutomaticCode &&
+        record.nodes.length > 1 &&
+        config.erasure.parityShards === 0;
+      if (this.epoch !== before || releasesMoves) for (const listener of this.#listeners) listener();
     });
   }
 
@@ -43,6 +53,10 @@ export class ClusterRing implements PlacementRing {
 
   get epoch(): number {
     return this.#inForce.record.epoch;
+  }
+
+  get hasAutomaticCode(): boolean {
+    return this.#hasAutomaticCode;
   }
 
   get record(): RingRecord {

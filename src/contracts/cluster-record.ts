@@ -87,11 +87,18 @@ export const clusterFields = that(
        */
       erasureFromFiles: flag,
       /**
-       * `started` is present since `rs set`: objects that have another code than `erasure` are re-encoded. It
-       * can be absent only with `storageClasses`, whose moves the other fields control as well. `rebuilt`
-       * comes from releases that paused them after a rebuild of the metadata, and is only kept.
+       * `started` is present since a code was set: objects that have another code than `erasure` are
+       * re-encoded. It can be absent only with `storageClasses`, whose moves the other fields control as
+       * well. `automatic` equals `started` if the cluster has set the code itself. It is no flag, because the
+       * `rs set` of release 0.9.0 keeps it. `rebuilt` comes from releases that paused the moves after a
+       * rebuild of the metadata, and is only kept.
        */
-      reencoding: fields({}, { started: text, paused: flag, bytesPerSecond: count, rebuilt: text }),
+      reencoding: fields(
+        {},
+        { started: text, automatic: text, paused: flag, bytesPerSecond: count, rebuilt: text },
+      ),
+      /** A disk or a machine was added with parity in view, so the cluster sets it whenever it fits. */
+      wantsParity: flag,
       /** Absent: every class is stored with `erasure`, on disks of every kind. */
       storageClasses: classDefinitions,
       /** Absent until the metadata members change for the first time. */

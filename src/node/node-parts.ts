@@ -232,7 +232,7 @@ export class NodeParts {
       layout: this.#layout,
       certificate: this.#resources.certificate,
       time: services.time,
-      isRunning: async (id: NodeId) => (await services.statuses.of(id)) !== undefined,
+      statusOf: (id: NodeId) => services.statuses.of(id),
     };
     const enrollment = await this.#parts.run('enrollment', () => startEnrollment(joins, this.#runtime));
     const members = present(this.#members, 'the metadata members');

@@ -304,7 +304,8 @@ export class NodeServices {
     const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate, statusPort };
     const reencoding = await this.#startReencoding({ statuses, firstCode, ...stored });
     const placement = { ring, coverage: sweeps.coverage, mayHaveBlobsOn: reencoding.mayHaveBlobsOn };
-    await disks.connect({ config, self, metadata, maintenance, ...placement });
+    const parity = { statuses, mayLackParity: reencoding.mayLackParity };
+    await disks.connect({ config, self, metadata, maintenance, ...placement, ...parity });
     const layoutLag = (position: ViewPosition) => layoutLagOf(position, { metadata, disks, clock });
     const load = observeLoad({ ...stored, statuses });
     const reported = { ...sources, layoutLag, load, members, features, reencoding: reencoding.status };

@@ -88,8 +88,8 @@ export class EnrollmentBench {
       ...(options.hasOwnCertificate === true && { tls: { certFile: 'own.pem', keyFile: 'own.key' } }),
     };
     const { layout, plane: metadata, clusterKey } = this;
-    const isRunning = (id: number): Promise<boolean> => Promise.resolve(this.running.has(id));
-    const plan = { isRunning, settings, layout, metadata, directory, clusterKey, certificate: { current } };
+    const statusOf = (id: number) => Promise.resolve(this.running.has(id) ? {} : undefined);
+    const plan = { statusOf, settings, layout, metadata, directory, clusterKey, certificate: { current } };
     this.enrollment = await startEnrollment({ ...plan, time: timeOf(runtime.clock) }, runtime);
     await this.listen(this.host, current, (request, response) =>
       (this.intercept?.(this.serve) ?? this.serve)(request, response),

@@ -46,7 +46,7 @@ export const TASK_STOPS = {
   'reclaiming replaced shards': RETRIES,
   compaction: RETRIES,
   're-encoding': { 'reencoding-stalled': 'Objects cannot get their new code or class.' },
-  'setting the first erasure code': { 'parity-not-set': 'The code is not set.' },
+  'choosing the erasure code': { ...RETRIES, 'parity-not-set': 'Parity would cost too much.' },
   'moving shards between disks': { 'drain-stalled': 'The shards of a disk have nowhere to go.' },
   'watching a disk': { ...THROWS, 'disk-failed': 'The disk does not answer.' },
   'making the space reserve': { 'disk-nearly-full': 'The disk has no room for the reserve.' },

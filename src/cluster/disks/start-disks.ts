@@ -1,21 +1,25 @@
 // Opens the disks of this node, and later connects them to repair, the ring and the admin API.
 
+import type { StatusCache } from '../health/status-cache.ts';
+import { checkAddition } from '../layout/added-space.ts';
+import { hasAutomaticCode } from '../layout/code-choice.ts';
 import type { CapacityPublisher } from '../layout/capacity-publisher.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Scheduler } from '../../base/scheduler/scheduler.ts';
-import type { ReplyOf } from '../../contracts/operations.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { isS3Error } from '../../contracts/s3-errors.ts';
 import { DISK_KINDS, type DiskKind, type DiskChoice } from '../../base/core/disk-kind.ts';
 import { invalidConfig, messageOf, wrapError } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
 import { WaitingBytes } from './waiting-bytes.ts';
 import { clusterLink, type ClusterLinkParts } from './cluster-link.ts';
 import { configuredDiskPath, configuredPathOf } from '../../storage/disks/configured-disk.ts';
-import { DiskAdmin } from '../../storage/disks/disk-admin.ts';
+import { DiskAdmin, type AdmitDisk } from '../../storage/disks/disk-admin.ts';
 import { startDiskGauges, startStoreGauges } from '../../storage/disks/disk-gauges.ts';
 import { startDiskMetadata, type DiskMetadata, type DiskMetadataPlan } from './disk-metadata.ts';
 import { clusterFingerprint } from '../../storage/disks/disk-records.ts';
@@ -27,7 +31,7 @@ import {
   type KindSpace,
 } from '../../storage/disks/disk-report.ts';
 import { earlierDataOf } from './history/earlier-data.ts';
-import { NodeDisks, type Capacity, type NodeDisksPlan } from '../../storage/disks/node-disks.ts';
+import { NodeDisks, type NodeDisksPlan } from '../../storage/disks/node-disks.ts';
 import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
 import { OLDER_THAN_STREAM } from '../../objects/maintenance/orphans.ts';
 import { allowsAnyDisk } from '../../objects/write/embedded-record.ts';
@@ -58,6 +62,8 @@ export interface DisksPlan
 interface ConnectedParts extends ClusterLinkParts {
   readonly maintenance: Maintenance;
   readonly mayHaveBlobsOn: (disks: DiskChoice) => boolean;
+  readonly mayLackParity: () => boolean;
+  readonly statuses: Pick<StatusCache, 'of'>;
 }
 
 export interface RunningDisks {
@@ -75,7 +81,7 @@ export interface RunningDisks {
   readonly isOnFullDisk: (key: ShardKey) => boolean;
   /** Whether the ring has the last change of the disks. */
   readonly arePublished: () => boolean;
-  readonly answer: DiskAdmin['answer'];
+  readonly answer: (request: RequestOf<'AdminDisks'>) => Promise<ReplyOf<'AdminDisks'>>;
   /** It also adds the named disks. One of them may hold shards, which only the cluster can take in. */
   connect(parts: ConnectedParts): Promise<void>;
   stop(): Promise<void>;
@@ -112,16 +118,16 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     watermarks: config.watermark,
   };
   const owner = { cluster: clusterFingerprint(keys.clusterKey), node: node.id };
-  const publish = (capacity: Capacity): void => void plan.weights.publishCapacity(capacity);
   const configuredPath = await configuredDiskPath(node, directory);
   let connected: ConnectedParts | undefined;
   const disks = await NodeDisks.open(
     {
-      ...{ directory, owner, keys, storeOptions, scheduler, publish, configuredPath },
-      checksHistory: true,
+      ...{ directory, owner, keys, storeOptions, scheduler, configuredPath, checksHistory: true },
+      publish: (capacity) => void plan.weights.publishCapacity(capacity),
       ...kindLookups(plan.metadata),
       isFinalized: () => members.isFinalized,
       classKinds: () => classKindsOf(plan.layout, connected),
+      awaitsParity: () => hasAutomaticCode(members) && connected?.mayLackParity() !== false,
     },
     own,
   );
@@ -152,7 +158,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     ...placesOfKeys(disks, mirrors),
     ...reclaimConditions(disks, mirrors),
     arePublished: () => plan.weights.isPublished,
-    answer: (request) => admin.answer(request),
+    answer: (request) => admin.answer(request, connected && admissionOf(plan, connected, request, runtime)),
     connect: (parts) => {
       connected = parts;
       disks.attach(clusterLink(parts, disks, runtime.clock));
@@ -165,6 +171,19 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
       await carried.stop();
       await disks.store.close();
     },
+  };
+}
+
+function admissionOf(
+  { layout, metadata: { members }, node: { id } }: DisksPlan,
+  { statuses }: ConnectedParts,
+  { parity }: RequestOf<'AdminDisks'>,
+  { clock }: Runtime,
+): AdmitDisk {
+  return async (space) => {
+    const parts = { layout, members, clock, statusOf: (node: NodeId) => statuses.of(node) };
+    const recordChoice = await checkAddition(parts, { place: space && { id, space }, parity });
+    return recordChoice();
   };
 }
 

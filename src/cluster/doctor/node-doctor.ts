@@ -107,7 +107,8 @@ function checkParity({ settings, members }: DoctorSources): readonly Check[] {
   if (parityShards > 0)
     return [ok('redundancy', `New objects get ${counted(parityShards, 'parity shard')}.`)];
   if (members.list().length > 1) return [];
-  const remedy = 'Add disks or machines, and set an erasure code with parity. See docs/guide/deploy.md.';
+  const remedy =
+    'Add a disk or a machine. If you have chosen the code 1+0, also set one with parity. See docs/guide/deploy.md.';
   return [warning('redundancy', 'New objects get no parity, so they are lost with their disk.', remedy)];
 }
 

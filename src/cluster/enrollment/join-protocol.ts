@@ -69,6 +69,10 @@ export const joinRequestFields = fields(
     onlyRole: oneOf('storage', 'gateway'),
     /** If the address belongs to a storage node, the machine is that node and has lost all of its files. */
     recovers: flag,
+    /** The file system of its data directory. Releases up to 0.9.0 know neither this nor `parity`. */
+    space: fields({ totalBytes: count, availableBytes: count }, {}),
+    /** `--parity` or `--no-parity`. */
+    parity: flag,
   },
 );
 
@@ -115,6 +119,8 @@ export const checkReplyFields = fields(
     ports: portPlanFields,
     /** Confirms the `onlyRole` of the request. */
     onlyRole: oneOf('storage', 'gateway'),
+    /** Confirms its `parity`. */
+    parity: flag,
   },
 );
 

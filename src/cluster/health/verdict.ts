@@ -11,6 +11,7 @@
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { capacityOf, takersOf, withObjectBytesOf } from './capacity.ts';
 import { classFaultsOf, classHealthsOf, paritiesOf, weakestClassLimits } from './class-health.ts';
+import { comingCodeOf, missingChoiceOf } from './code-findings.ts';
 import { diskFailureLimits, diskFaultsOf, mirrorLimits, unfinishedMirrorsOf } from './disk-protection.ts';
 import { eventFindingsOf, type EventReport } from './event-findings.ts';
 import { declareFindings, detected, findingsOf, general, reasonsOf, type Detection } from './findings.ts';
@@ -105,13 +106,6 @@ const finding = declareFindings({
     remedy: REENCODE,
     check: 'redundancy',
   },
-  'parity-not-set': {
-    severity: 'warning',
-    meaning: 'The cluster has several machines but no parity, so the loss of any of them loses objects.',
-    remedy:
-      'Run "predastore rs set 2+1", or with two machines "predastore rs set 1+1". To accept the risk, run "predastore rs set 1+0".',
-    check: 'redundancy',
-  },
   'lower-parity': {
     severity: 'advice',
     meaning: 'Older objects have less parity than new ones.',
@@ -146,7 +140,7 @@ export function healthOf(observed: Observations, nowMs: number): Health {
   ];
   const detections = [
     ...ofStorage,
-    ...detected(lacksErasureCode(holders, membership) && finding('parity-not-set', [])),
+    ...missingChoiceOf(holders, membership),
     ...nodeFindingsOf([...nodes, ...gateways], nowMs),
     ...nodes.filter(without('storage-full')).flatMap(lowSpaceOf),
     ...nodes.flatMap((node) => [...taskFindingsOf(node, nowMs), ...replicationFindingsOf(node, nowMs)]),
@@ -314,6 +308,7 @@ function assessShards(
       ...states.flatMap(({ faults }) => faults),
       ...holders.flatMap(unfinishedMirrorsOf),
       ...holders.flatMap(crowdingFaultsOf),
+      ...comingCodeOf(holders, membership),
       ...holders.flatMap(refusedShardsOf),
       ...unplacedFaultsOf(observers),
     ],
@@ -402,14 +397,6 @@ function parityFindingsOf(nodes: readonly NodeObservation[], health: Partial<Hea
       `${text} ${UNPROTECTED}`,
     ),
   ];
-}
-
-/** Nodes report `reencoding` once an operator has chosen a code, which may be 1+0. */
-function lacksErasureCode(holders: readonly NodeObservation[], membership: Membership | undefined): boolean {
-  const members = membership?.nodes.filter(({ node }) => holders.some(({ id }) => id === node)) ?? [];
-  const hosts = new Set(members.flatMap(({ address }) => /^(.+):\d+$/.exec(address)?.[1] ?? []));
-  const up = holders.flatMap(({ status }) => (status?.ready === true ? status : []));
-  return hosts.size > 1 && up.length > 0 && up.every((one) => one.parity_shards === 0 && !one.reencoding);
 }
 
 function criticalDomainLimits(

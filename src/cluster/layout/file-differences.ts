@@ -19,7 +19,7 @@ import type { NodeRecord } from '../../contracts/records.ts';
 
 const DIGEST_CHARACTERS = 16;
 const VALUE_CHARACTERS_MAX = 64;
-const ERASURE = '[rs]';
+export const ERASURE = '[rs]';
 
 /** Values or digests by their names in the file, such as `[s3] domains`. */
 export type FileDescription = NonNullable<NodeRecord['settings']>;

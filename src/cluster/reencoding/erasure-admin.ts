@@ -5,6 +5,7 @@
 // Invariant: a request that is refused changes nothing.
 
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
+import { withCode } from '../layout/code-choice.ts';
 import type { Config } from '../../contracts/config/config.ts';
 import { defaultWriteFloor } from '../../contracts/config/settings/topology.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
@@ -99,8 +100,7 @@ async function setCode(parts: ErasureAdminParts, request: Request): Promise<void
   await layout.change((record) => {
     const erasure = changedErasure(record.erasure, code, request);
     const kept = isSameCode(code, codeOf(record.erasure)) ? record.reencoding?.started : undefined;
-    const reencoding = { ...record.reencoding, started: kept ?? started };
-    return withJobChange({ ...record, erasure, reencoding }, request);
+    return withJobChange(withCode(record, erasure, kept ?? started, 'operator'), request);
   });
 }
 

@@ -2,6 +2,7 @@
 
 import type { ClusterRing } from '../cluster-ring.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
+import type { NodeId } from '../../base/core/ids.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { mayRelabel, missingSupport } from '../../contracts/cluster-version.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
@@ -15,7 +16,7 @@ import { BucketConverter } from './bucket-conversion.ts';
 import type { Observation } from './cluster-checks.ts';
 import { answerErasure, bytesPerSecondOf, jobOf } from './erasure-admin.ts';
 import type { BlobLayout } from '../../storage/placement/blob-layout.ts';
-import { startFirstCode } from './first-code.ts';
+import { codeChoiceOf, mayLackParity, startAutomaticCode } from './automatic-code.ts';
 import { Reencoder } from './reencoder.ts';
 import type { DeletionGate } from '../../objects/deletion-gate.ts';
 
@@ -39,11 +40,13 @@ export interface Reencoding {
   readonly answer: (request: RequestOf<'AdminErasure'>) => Promise<ReplyOf<'AdminErasure'>>;
   readonly convert: BucketConverter['answer'];
   /** Its fields of `s3.admin.status`. */
-  readonly status: () => Pick<ReplyOf<'AdminStatus'>, 'reencoding'>;
+  readonly status: () => Pick<ReplyOf<'AdminStatus'>, 'reencoding' | 'code_choice'>;
   /** The same progress, after every change that was acknowledged before the call. */
   readonly progress: () => Promise<ReplyOf<'AdminStatus'>['reencoding']>;
   /** Undefined while the records are being counted. */
   readonly census: () => Promise<Census | undefined>;
+  /** False only if new and stored objects are known to have parity. */
+  readonly mayLackParity: () => boolean;
   readonly mayHaveBlobsOn: Reencoder['mayHaveBlobsOn'];
   /** Asks every node for its status. */
   readonly observe: () => Promise<Observation>;
@@ -88,12 +91,13 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
   });
   const admin = { layout, reencoder, survey, metadata, ring, observe, clock, logger };
   const answer: Reencoding['answer'] = (request) => answerErasure(admin, request);
-  const firstCode =
-    plan.firstCode && startFirstCode({ code: plan.firstCode, layout, ring, set: answer }, { clock, logger });
+  const statusOf = (id: NodeId) => plan.statuses.of(id);
+  const choice = { ...plan, members: metadata.members, statusOf, set: answer };
+  const automatic = startAutomaticCode(choice, { clock, logger });
   return {
     convert: (request) => converter.answer(request),
     answer,
-    status: () => reencoder.status(),
+    status: () => ({ ...reencoder.status(), code_choice: codeChoiceOf(choice) }),
     progress: async () => {
       await metadata.blobs.catchUp();
       await reencoder.refresh();
@@ -103,11 +107,12 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
       const census = await survey.recent('decision');
       return census?.isComplete === true ? census : undefined;
     },
+    mayLackParity: () => mayLackParity(choice),
     mayHaveBlobsOn: (disks) => reencoder.mayHaveBlobsOn(disks),
     observe,
     stop: async () => {
       unsubscribe();
-      await Promise.all([reencoder.stop(), converter.stop(), firstCode?.stop()]);
+      await Promise.all([reencoder.stop(), converter.stop(), automatic.stop()]);
     },
   };
 }

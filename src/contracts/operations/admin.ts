@@ -110,6 +110,10 @@ export const adminStatus = operation('AdminStatus', {
     ).optional(),
     data_shards: integer(SHARDS_MAX, 'K: shards that are needed to read an object written now.').optional(),
     parity_shards: integer(SHARDS_MAX, 'M: its parity shards.').optional(),
+    code_choice: oneOf(
+      ['operator', 'automatic', 'parity', 'unknown'],
+      'Who chooses the erasure code. `parity`: the cluster, and an operator has accepted the cost of parity. `unknown`: a recovery has lost the choice. Absent in releases up to 0.9.0.',
+    ).optional(),
     storage_classes: classStatuses.optional(),
     supports_reencoding: flag('It can read re-encoded objects; absent in earlier releases.').optional(),
     cluster_lease_ms: counter(

@@ -41,11 +41,15 @@ export const adminDisks = operation('AdminDisks', {
     force: flag(
       'With `remove`: give up the shards on the disk. With `replace`: accept a path where nothing is mounted.',
     ).optional(),
+    parity: flag(
+      'With `add`, while the cluster has no parity and no chosen code: true accepts the space that parity costs, and false chooses 1+0. Absent: a disk is refused if parity would cost much.',
+    ).optional(),
   },
   reply: {
     node_id: text(16, 'The node that answers.'),
     disk: integer([1, 65_535], 'The disk that was changed.').optional(),
     warnings: list(8, text(2048), 'What the operator should know about the change.'),
+    notice: text(2048, 'With `add`: says that the store gets parity with this disk.').optional(),
     capacity_bytes: counter('Size of the file systems that hold shards. Each is counted once.'),
     used_bytes: counter('Bytes of shards, including deleted ones that await compaction.'),
     free_bytes: counter('Free bytes of the file systems that hold shards.'),

@@ -10,7 +10,7 @@ const NODE_STATUS = fields(
   metadata_used_percent version commit cluster_version_max cluster_version earlier_nodes
   native_core native_core_problem ready not_ready free_fraction capacity_bytes used_bytes
   metadata_limit_reached full_disks free_bytes room_bytes foreign_shards certificate_expires data_shards parity_shards
-  supports_reencoding cluster_lease_ms full_copy_buckets serves_small_requests metadata_replicas
+  code_choice supports_reencoding cluster_lease_ms full_copy_buckets serves_small_requests metadata_replicas
   small_request_age_ms rebuilds_shards clock_problem duplicated view_damaged pressure
   metadata_replicas_following metadata_replica_problem commit_problem repairs_owed caught_up
   metadata_servers metadata_nodes metadata_members metadata_changing view_problem config_conflicts

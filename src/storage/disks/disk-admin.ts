@@ -18,7 +18,7 @@ import { errorCodeOf } from '../../base/core/errors.ts';
 import { within, type Clock } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { systemFiles } from '../../base/platform/files.ts';
+import { systemFiles, type SpaceStat } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import type { Disk } from './disk.ts';
 import { checkCandidate, refusal, type Candidate } from './disk-candidate.ts';
@@ -30,7 +30,18 @@ import { roomBytes } from './disk-space.ts';
 import type { NodeDisks } from './node-disks.ts';
 
 type Request = RequestOf<'AdminDisks'>;
-type Outcome = Pick<ReplyOf<'AdminDisks'>, 'disk' | 'warnings'>;
+type Outcome = Pick<ReplyOf<'AdminDisks'>, 'disk' | 'warnings' | 'notice'>;
+
+/**
+ * Runs before a disk is added, and rejects to refuse it. `space` is undefined unless the disk is a new file
+ * system. It may resolve with a sentence for the operator.
+ */
+export type AdmitDisk = (space: SpaceStat | undefined) => Promise<string | undefined>;
+
+interface AddOptions {
+  readonly kind: DiskKind | undefined;
+  readonly admit: AdmitDisk | undefined;
+}
 
 const CHANGES_WAITING_MAX = 8;
 const CHECK_MS_MAX = 20_000;
@@ -47,14 +58,14 @@ export class DiskAdmin {
     this.#logger = logger;
   }
 
-  async answer(request: Request): Promise<ReplyOf<'AdminDisks'>> {
+  async answer(request: Request, admit?: AdmitDisk): Promise<ReplyOf<'AdminDisks'>> {
     rejectUnusedFields(request);
     const { action, node } = request;
     const self = this.#node.plan.owner.node;
     if (node !== undefined && node !== self)
       throw refusal(`this is node ${self}, not node ${node}`, `Send the request to s3.admin.${node}.disks`);
     const outcome =
-      action === undefined ? { warnings: [] } : await this.#changes.run(() => this.#change(request));
+      action === undefined ? { warnings: [] } : await this.#changes.run(() => this.#change(request, admit));
     if (action !== undefined) this.#logger.info('the disks were changed', { ...request, ...outcome });
     const moves = await this.#moves();
     return {
@@ -91,13 +102,13 @@ export class DiskAdmin {
     await this.#node.exchange({ fields: { configuredPath } });
   }
 
-  #change({ action, disk, path = '', force = false, kind }: Request): Promise<Outcome> {
+  #change({ action, disk, path = '', force = false, kind }: Request, admit?: AdmitDisk): Promise<Outcome> {
     if (kind !== undefined && !this.#node.plan.isFinalized())
       throw refusal(
         'the upgrade is not finalized, and earlier releases cannot read the kind of a disk',
         'Upgrade every node and run `predastore upgrade finalize`',
       );
-    if (action === 'add') return this.#add(normalized(path), kind);
+    if (action === 'add') return this.#add(normalized(path), kind, admit);
     const named = this.#find(disk ?? '');
     if (action === 'set') return this.#setKind(named, present(kind, 'the kind'));
     if (action === 'drain') return this.#drain(named);
@@ -113,10 +124,11 @@ export class DiskAdmin {
     throw new S3Error('NoSuchDisk', `node ${plan.owner.node} has no disk ${name}. Its disks are: ${known}.`);
   }
 
-  async #add(path: string, kind?: DiskKind): Promise<Outcome> {
+  async #add(path: string, kind?: DiskKind, admit?: AdmitDisk): Promise<Outcome> {
     const node = this.#node;
     const listed = node.all.find((disk) => disk.path === path);
     if (listed?.entry.state === 'draining' && listed.store !== undefined) {
+      await admit?.(undefined);
       if (kind !== undefined) await this.#setKind(listed, kind);
       await node.setState(listed, 'active');
       return { disk: listed.id, warnings: [] };
@@ -124,13 +136,13 @@ export class DiskAdmin {
     const failed = listed?.condition === 'failed' ? listed : undefined;
     const candidate = await this.#check(path, failed);
     const known = node.all.find(({ entry }) => entry.store !== undefined && entry.store === candidate.store);
-    if (known !== undefined) return this.#reattach(known, path, candidate, kind);
+    if (known !== undefined) return this.#reattach(known, path, candidate, { kind, admit });
     if (failed !== undefined)
       throw refusal(
         `${path} is disk ${failed.id}, which has failed`,
         `Mount it, or run \`predastore disk replace ${failed.id} --node ${this.#nodeId}\``,
       );
-    return this.#addUnlisted(path, candidate, kind);
+    return this.#addUnlisted(path, candidate, { kind, admit });
   }
 
   /** A printed command names its node, because the operator may have asked from another machine. */
@@ -139,7 +151,7 @@ export class DiskAdmin {
   }
 
   /** A disk that was removed gets its former kind back with its shards. */
-  async #addUnlisted(path: string, candidate: Candidate, kind: DiskKind | undefined): Promise<Outcome> {
+  async #addUnlisted(path: string, candidate: Candidate, { kind, admit }: AddOptions): Promise<Outcome> {
     const node = this.#node;
     const { nextId } = node.fields;
     if (node.all.length >= DISKS_MAX || nextId > DISK_ID_MAX)
@@ -147,7 +159,12 @@ export class DiskAdmin {
     const { store } = candidate;
     const former = store === undefined ? undefined : await node.cluster?.formerKind(path, store);
     const entry = this.#entry(nextId, path, candidate, kind ?? former);
-    return this.#install(entry, candidate, undefined, former);
+    const isNew = store === undefined && node.all.every(({ device }) => device !== candidate.device);
+    const notice = await admit?.(isNew ? await systemFiles.statfs(path) : undefined);
+    return {
+      ...(await this.#install(entry, candidate, undefined, former)),
+      ...(notice !== undefined && { notice }),
+    };
   }
 
   async #setKind(disk: Disk, kind: DiskKind): Promise<Outcome> {
@@ -171,7 +188,12 @@ export class DiskAdmin {
   }
 
   /** The directory holds a listed disk, which has been mounted somewhere else or is to be tried again now. */
-  #reattach(disk: Disk, path: string, candidate: Candidate, kind: DiskKind | undefined): Promise<Outcome> {
+  async #reattach(
+    disk: Disk,
+    path: string,
+    candidate: Candidate,
+    { kind, admit }: AddOptions,
+  ): Promise<Outcome> {
     if (disk.condition !== 'failed')
       throw refusal(
         `${path} is a copy of disk ${disk.id} (${disk.path})`,
@@ -183,6 +205,7 @@ export class DiskAdmin {
         `disk ${disk.id} is mounted in the place of disk ${other.id}`,
         `Mount it at ${disk.path}`,
       );
+    await admit?.(undefined);
     return this.#install(
       { ...this.#entry(disk.id, path, candidate, kind ?? disk.entry.kind), state: disk.entry.state },
       candidate,
@@ -415,7 +438,7 @@ function warningsFor(
   return warnings;
 }
 
-function rejectUnusedFields({ action, node, disk, path, force, kind }: Request): void {
+function rejectUnusedFields({ action, node, disk, path, force, kind, parity }: Request): void {
   const onListed = ['drain', 'remove', 'replace', 'set'];
   const changes = ['add', ...onListed];
   const rules = [
@@ -424,6 +447,7 @@ function rejectUnusedFields({ action, node, disk, path, force, kind }: Request):
     ['path', path, ['add', 'replace'], ['add']],
     ['force', force, ['remove', 'replace'], []],
     ['kind', kind, ['add', 'set'], ['set']],
+    ['parity', parity, ['add'], []],
   ] as const;
   for (const [name, value, allowed, required] of rules) {
     const isIn = (actions: readonly string[]): boolean => actions.includes(action ?? '');

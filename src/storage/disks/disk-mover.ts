@@ -56,6 +56,8 @@ export interface MoverParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'
   readonly allowsAnyDisk: (write: WriteId, record: Uint8Array) => Promise<boolean>;
   /** The kind of disk that the records of the blob name, if any. */
   readonly kindOfBlob: (write: WriteId) => Promise<DiskKind | undefined>;
+  /** Shards without parity would be spread, so the disks are not balanced. */
+  readonly awaitsParity?: (() => boolean) | undefined;
   readonly allocator: DiskAllocator;
   readonly locks: KeyLocks;
   readonly scheduler: Scheduler;
@@ -210,7 +212,7 @@ export class DiskMover {
     if (clock.monotonicMs() < (this.#nextBalanceMs.get(disk) ?? -Infinity)) return;
     const peers = disks().filter(({ entry }) => classKinds().length === 0 || entry.kind === disk.entry.kind);
     const plan = BalancePlan.of(disk, peers);
-    if (plan === undefined) return;
+    if (plan === undefined || this.#parts.awaitsParity?.() === true) return;
     await markDuplicates(disk);
     logger.info('balancing the disks: moving shards off a fuller disk', { disk: disk.id });
     await this.#pass(disk, plan, signal);

@@ -54,6 +54,7 @@ export interface NodeDisksPlan extends InitialPlan {
   readonly classKinds: () => readonly DiskKind[];
   readonly allowsAnyDisk: MoverParts['allowsAnyDisk'];
   readonly kindOfBlob: MoverParts['kindOfBlob'];
+  readonly awaitsParity?: MoverParts['awaitsParity'];
   /** Whether the caller runs `startDiskMetadata`, which releases the disks. Default false. */
   readonly checksHistory?: boolean;
   /** Tests shorten the interval of the probes, and substitute the files. */
@@ -154,6 +155,7 @@ export class NodeDisks {
       classKinds: plan.classKinds,
       allowsAnyDisk: plan.allowsAnyDisk,
       kindOfBlob: plan.kindOfBlob,
+      awaitsParity: plan.awaitsParity,
       reportDamage: async (key) => this.#cluster?.reportDamage(key),
       markDuplicates: (disk) => {
         disk.entry = { ...disk.entry, hasDuplicates: true };

@@ -25,6 +25,8 @@ export interface PlacementRing {
   poolOf(disks?: DiskChoice): Pool;
   /** Whether the local view shows that a node was removed. Absent: the ring never changes. */
   hasLeft?(node: NodeId): boolean;
+  /** The cluster chooses its code itself, so no blob without parity moves to even out the nodes. */
+  readonly hasAutomaticCode?: boolean;
 }
 
 /** A blob that is about to be written. */

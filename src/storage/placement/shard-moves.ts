@@ -14,6 +14,7 @@
 //   V6. A blob that names a kind of disk moves within the pool of that kind, so its shards leave a node that
 //       has no such disk any more. They stay on a node whose kinds are not known.
 //   V7. Empty shards take places too, but no move crowds the shards that hold bytes for their sake.
+//   V8. A blob without parity stays on its active node, unless an operator has chosen the erasure code.
 
 import { createHash } from 'node:crypto';
 import type { BlobRecord } from '../../contracts/records.ts';
@@ -40,7 +41,7 @@ export function homeNodeOf(blob: BlobRecord): NodeId {
 
 export function movesOf(blob: BlobRecord, ring: PlacementRing): readonly ShardMove[] {
   const pool = ring.poolOf(blob);
-  const isSettled = blob.epoch >= pool.epoch;
+  const isSettled = blob.epoch >= pool.epoch || (blob.m === 0 && ring.hasAutomaticCode === true);
   const isActive = (node: NodeId): boolean => pool.isActive(node);
   const isCrowded = hasCrowdedDomain(blob, pool);
   if (isSettled && !isCrowded && blob.nodes.every(isActive) && !hasRepeats(blob.nodes)) return [];

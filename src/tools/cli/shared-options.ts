@@ -54,6 +54,12 @@ export const ACCESS = {
   rules: { mayBeEmpty: ['ca'] },
 } as const;
 
+/** For the commands that add a disk or a machine. */
+export const PARITY_OPTIONS = {
+  '--parity': 'give a store without parity its parity, even if that leaves little room',
+  '--no-parity': 'use all space for objects, so that the loss of any disk loses some',
+} as const;
+
 /** A command that connects to a running cluster as an operator. */
 export const OPERATOR = { args: '[CLUSTER]', shared: ACCESS } as const;
 

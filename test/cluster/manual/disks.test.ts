@@ -65,6 +65,7 @@ test('Survive the loss of any disk', () =>
     name: 'Survive the loss of any disk',
     steps: (run) => [
       () => run > 1 && site.run(site.first, 'predastore rs set 1+0 --wait --force'),
+      () => site.run(site.first, 'predastore rs set 1+1'),
       ...commandsOn(site.first, ...documentedCommands('disks.md', 'Survive the loss of any disk', 1)),
     ],
     after: expectToSurviveOneDisk,

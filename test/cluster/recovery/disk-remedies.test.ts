@@ -62,7 +62,7 @@ beforeAll(async () => {
   machine = machines.add({ environment: { PREDASTORE_METADATA_PATH: metadataDisk, NODE_OPTIONS } });
   await machine.init('--no-start');
   await machine.start();
-  await machine.json('disk', 'add', disk, '--kind', 'ssd');
+  await machine.json('disk', 'add', disk, '--kind', 'ssd', '--parity');
   await machine.json('rs', 'set', '1+1', '--wait');
   await machine.s3(8).send(new CreateBucketCommand({ Bucket }));
   await put('first');

@@ -34,7 +34,7 @@ beforeAll(async () => {
   machine = machines.add();
   disk = await temporaryDirectory(FAST_DISK);
   await machine.init();
-  await machine.json('disk', 'add', disk);
+  await machine.json('disk', 'add', disk, '--parity');
   await until(async () => (await machine.predastore('rs', 'set', '1+1', '--wait')).code === 0, WAIT_MS);
   await machine.s3(10).send(new CreateBucketCommand({ Bucket: 'bucket' }));
   await put('first');

@@ -97,11 +97,12 @@ export async function setUp(
   const { machines, domains, codes, classLayouts } = shape;
   await site.init();
   if (domains) await site.insist('node', 'set', '1', '--domain', domains[0]!);
-  for (let at = 1; at < machines; at += 1) await site.join(domains ? ['--domain', domains[at]!] : []);
+  for (let at = 1; at < machines; at += 1)
+    await site.join(['--parity', ...(domains ? ['--domain', domains[at]!] : [])]);
   await operator.settle();
   for (const host of site.hosts) await addDisks(site, host, shape);
   const code = chance.pick(codes);
-  if (code !== '1+0') await site.insist('rs', 'set', code, '--wait');
+  await site.insist('rs', 'set', code, '--wait');
   if (classLayouts === undefined) return;
   await site.insist('class', 'set', 'STANDARD', '--kind', shape.furtherDisks === 1 ? 'ssd' : 'hdd');
   await site.insist('class', 'apply', 'STANDARD');
@@ -123,7 +124,7 @@ export async function addDisks(site: Site, host: Host, { furtherDisks, classLayo
   if (classLayouts) await site.insist(...kindCommand(host, furtherDisks));
   for (let count = 0; count < furtherDisks; count += 1) {
     const path = host.attachDisk();
-    await site.insist('disk', 'add', path, ...(classLayouts ? ['--kind', 'hdd'] : []), ...node);
+    await site.insist('disk', 'add', path, '--parity', ...(classLayouts ? ['--kind', 'hdd'] : []), ...node);
     host.disks.push(path);
   }
 }

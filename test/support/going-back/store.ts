@@ -183,7 +183,7 @@ export class Store {
     if (machines > 1) await this.here.run('rs set 2+1 --wait');
     if (hasSecondDisk) {
       deployment.disks.push(deployment.mountPoints);
-      await this.here.run(`disk add ${deployment.mountPoints}`);
+      await this.here.run(`disk add ${deployment.mountPoints} --parity`);
       await this.here.run('rs set 1+1 --wait');
     }
     await this.there.addReplicationKey();

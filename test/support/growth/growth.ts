@@ -108,7 +108,7 @@ async function run(): Promise<void> {
   client.start();
   await step('one machine at RS(1,0)', alone, () => sleep(BASELINE_MS));
   await step('a second disk', alone, () => site.command('disk', 'add', disk, '--node', '1'));
-  await step('three machines', { members: 3, tolerated: 0 }, () => growTo(3));
+  await step('three machines', { members: 3, tolerated: 1 }, () => growTo(3));
   await step('RS(2,1)', { members: 3, tolerated: 1 }, () => reencode('2+1'));
   await step('six machines', { members: 5, tolerated: 1 }, () => growTo(6));
   await step('RS(4,2)', full, () => reencode('4+2'));

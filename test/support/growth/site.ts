@@ -71,7 +71,10 @@ export class Site {
     const { health } = await this.waitFor(
       ['status'],
       ({ health: now }) =>
-        now?.caught_up && !now.shards_to_move && now.metadata_nodes?.length === metadataMembers,
+        now?.caught_up &&
+        !now.unprotected_objects &&
+        !now.shards_to_move &&
+        now.metadata_nodes?.length === metadataMembers,
     );
     return health;
   }

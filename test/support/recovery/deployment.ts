@@ -102,6 +102,8 @@ export class Deployment {
     await this.run(first, `printf '\\n${SHORT_GRACES}' >> /etc/predastore/cluster.toml`);
     await first.start();
     this.members.push(first);
+    // A chosen code stays as the cluster grows, and `disk add` then takes a disk of any size.
+    if (code === '1+0' || hasSecondDisk) await this.#insist(first, 'predastore rs set 1+0');
     if (domains[0] !== '') await first.json('node', 'set', '1', '--domain', domains[0]!);
     for (const domain of domains.slice(1)) {
       await this.addMachine({ domain, release });
@@ -112,8 +114,13 @@ export class Deployment {
     if (code !== '1+0') await this.run(first, `predastore rs set ${code} --wait`);
     this.#classCopies = classCopies;
     if (release === undefined) await this.defineSecondClass();
-    for (const machine of this.members) cpSync(machine.configDir, this.#saved(machine), { recursive: true });
+    this.saveConfigurations();
     this.ledger = await Ledger.begin(first);
+  }
+
+  /** Keeps a copy of the configuration and keys off each machine. */
+  saveConfigurations(): void {
+    for (const machine of this.members) cpSync(machine.configDir, this.#saved(machine), { recursive: true });
   }
 
   async addMachine({

@@ -10,9 +10,11 @@
 import { timingSafeEqual } from 'node:crypto';
 import { invalidRequest } from '../../../contracts/s3-errors.ts';
 import { listenAddressesOf } from '../../free-addresses.ts';
+import { checkAddition, type Addition } from '../../layout/added-space.ts';
+import { withoutUndefined } from '../../../contracts/config/schema.ts';
 import { isLoopback } from '../../../base/core/ip-range.ts';
 import { withAutomaticMembers } from '../../members/member-plan.ts';
-import { natsNodes, nodeOf, type Config } from '../../../contracts/config/config.ts';
+import { natsNodes, nodeOf, storageNodes, type Config } from '../../../contracts/config/config.ts';
 import {
   nodeConfigText,
   parseNodeConfig,
@@ -68,23 +70,38 @@ export async function admitMachine(
   if (request.step === 'probe') return probeMachine(parts, draft, sender);
   const { shared, files } = await collectNodeFiles(parts, draft.shardPort !== undefined);
   const config = validated(shared, draft);
+  // Only containers send `recovers`. They have no operator at hand, so the verdict asks afterwards.
+  const place = request.recovers === true ? undefined : placeOf(layout.config, draft, request);
+  const recordChoice = await checkAddition(parts, { place, parity: request.parity });
   if (request.step === 'check') {
     const natsServers = natsNodes(layout.config).map(({ natsServer }) => ({
       host: natsServer.host,
       port: natsServer.port,
     }));
     const listeners = listenAddressesOf({ config, node: nodeOf(config, draft.id) });
-    const { onlyRole } = request;
-    return { listeners, natsServers, ports: await portPlanOf(parts, draft), ...(onlyRole && { onlyRole }) };
+    const confirmed = withoutUndefined({ onlyRole: request.onlyRole, parity: request.parity });
+    return { listeners, natsServers, ports: await portPlanOf(parts, draft), ...confirmed };
   }
   const node = nodeId(idIn(await tokens.change(claim)));
+  const ofParity = await recordChoice();
   const current = await layout.change(withAutomaticMembers);
   logger.info('a machine has used a join token and receives the keys', { tokenId, member: node, host });
   // Weight and domain go into the ring. In the file they would become outdated by `predastore node set`.
   const own = { ...draft, id: node, weight: undefined, domain: undefined };
   const configFile = encodedFile(NODE_FILES.config, nodeConfigText(shared.settings, own));
-  const reply = { node, files: [...files, configFile], cluster: current, notices: noticesOf(parts) };
+  const notices = [...noticesOf(parts), ...(ofParity === undefined ? [] : [ofParity])];
+  const reply = { node, files: [...files, configFile], cluster: current, notices };
   return { ...reply, ...(recoveredNode !== undefined && { isRecovered: true }) };
+}
+
+/** A gateway adds no space, and a further node on the only machine may share its disks. */
+function placeOf(
+  config: Config,
+  { id, host, domain, shardPort }: OwnNode,
+  { space }: JoinRequest,
+): Addition['place'] {
+  if (shardPort === undefined || storageNodes(config).every((node) => node.host === host)) return undefined;
+  return { id: nodeId(id), host, domain, space };
 }
 
 /** The storage node at the address of the machine, if the machine asks to take its place. */
@@ -94,8 +111,8 @@ function recoveredNodeOf({ layout }: EnrollmentParts, request: JoinRequest): num
   return layout.config.nodes.find(({ storage }) => storage?.host === host && storage.port === shardPort)?.id;
 }
 
-async function requireDown({ isRunning }: EnrollmentParts, node: number): Promise<void> {
-  if (!(await isRunning(nodeId(node)))) return;
+async function requireDown({ statusOf }: EnrollmentParts, node: number): Promise<void> {
+  if ((await statusOf(nodeId(node))) === undefined) return;
   throw invalidRequest(
     `node ${node} is running at this address, so no machine can take its place. Stop it first, or choose another address.`,
   );

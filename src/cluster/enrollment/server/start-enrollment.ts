@@ -18,7 +18,7 @@ import type { AdminAnswers } from '../../../s3/service/handler.ts';
 
 const CLEANUP_INTERVAL_MS = 3_600_000;
 
-export interface EnrollmentPlan extends Pick<EnrollmentParts, 'settings' | 'layout' | 'isRunning' | 'time'> {
+export interface EnrollmentPlan extends Pick<EnrollmentParts, 'settings' | 'layout' | 'statusOf' | 'time'> {
   readonly metadata: Pick<MetadataPlane, 'members' | 'joinTokens'>;
   readonly directory: DataDirectory;
   readonly clusterKey: Uint8Array;
@@ -35,7 +35,7 @@ export interface Enrollment {
 }
 
 export async function startEnrollment(plan: EnrollmentPlan, runtime: Runtime): Promise<Enrollment> {
-  const { settings, layout, directory, certificate, clusterKey, isRunning } = plan;
+  const { settings, layout, directory, certificate, clusterKey, statusOf } = plan;
   const { members, joinTokens: tokens } = plan.metadata;
   const { clock, random } = runtime;
   const logger = runtime.logger.child({ part: 'enrollment' });
@@ -48,7 +48,7 @@ export async function startEnrollment(plan: EnrollmentPlan, runtime: Runtime): P
     settings,
     layout,
     members,
-    isRunning,
+    statusOf,
     time: plan.time,
     tokens,
     clock,

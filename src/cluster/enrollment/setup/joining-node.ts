@@ -7,6 +7,8 @@
 
 import { readFile } from 'node:fs/promises';
 import { withoutUndefined } from '../../../contracts/config/schema.ts';
+import { systemFiles } from '../../../base/platform/files.ts';
+import { spaceAt } from '../../../storage/data-directory/startup-space.ts';
 import { pathExists } from '../../../base/platform/if-exists.ts';
 import { invalidConfig, PredastoreError } from '../../../base/core/errors.ts';
 import { PRIVATE_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
@@ -35,6 +37,7 @@ export interface JoiningNode {
   readonly onlyRole?: JoinRequest['onlyRole'];
   /** Takes the place of the node that has this address, if there is one. */
   readonly recovers?: boolean | undefined;
+  readonly parity?: boolean | undefined;
 }
 
 /** Resolves with notices for the operator. */
@@ -50,9 +53,15 @@ export async function setUpJoiningNode(
   const nodeKeyPem = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
   const retrySecret = sha256Of(`predastore join retry v1\n${nodeKeyPem}`);
   const host = wanted.host ?? lastingAddress(await client.localAddress());
-  const machine = { ...withoutUndefined(wanted), host, peerId, retrySecret };
-  const { listeners, natsServers, ports, onlyRole } = await client.check(machine);
+  const { totalBytes, availableBytes } = await spaceAt(systemFiles, setup.plan.dataDirectory);
+  const space = { totalBytes, availableBytes };
+  const machine = { ...withoutUndefined(wanted), host, peerId, retrySecret, space };
+  const { listeners, natsServers, ports, onlyRole, parity } = await client.check(machine);
   if (onlyRole !== wanted.onlyRole) throw invalidConfig(ROLES_NEED_FINALIZE);
+  if (parity !== wanted.parity)
+    throw invalidConfig(
+      '--parity and --no-parity need nodes of this release. Upgrade them, or omit the option.',
+    );
   await requireFreeListeners(listeners);
   const untested = await requireOpenPorts(client, machine, ports);
   await requireNats(natsServers);

@@ -17,6 +17,7 @@ import type { ClusterAccess } from './cluster-access.ts';
 import { withCalls, type NodeCalls } from './node-calls.ts';
 import { warnOfUnusableSpace } from './unusable-space.ts';
 import { nodeIdIn } from '../values/numbers.ts';
+import { parityIn } from '../values/parity.ts';
 import { timeLeftText } from '../values/periods.ts';
 
 type Reply = ReplyOf<'AdminDisks'>;
@@ -43,7 +44,11 @@ export async function disk(input: Input<typeof DISK>): Promise<number> {
       compare: comparisonOf,
     });
     const done = `Disk ${result.disk ?? ''} of node ${node} ${DONE[subcommand]}.`;
-    report(flags, result, [done, ...describeNode(result)]);
+    report(flags, result, [
+      done,
+      ...describeNode(result),
+      ...(result.notice === undefined ? [] : [result.notice]),
+    ]);
     for (const warning of result.warnings) printMessage(`Warning: ${warning}`);
     if (subcommand === 'add' || subcommand === 'replace') await warnOfUnusableSpace(calls, node);
     return EXIT.ok;
@@ -81,6 +86,7 @@ function requestOf({ subcommand, flags, args: [name = ''] }: Input<typeof DISK>)
     ...(subcommand !== 'add' && { disk: name }),
     ...(path !== undefined && { path }),
     ...(flags.force === true && { force: true }),
+    ...parityIn(flags),
   };
 }
 

@@ -77,7 +77,6 @@ function describe({ credentials, nodes }: Config, directory: string): Descriptio
     advice: [
       "This is the administrator's key, for the console. To give an application a key: predastore user add NAME --bucket BUCKET",
       `Keep a copy of ${directory} off this machine: the data cannot be read without ${join(directory, NODE_FILES.encryptionKey)}.`,
-      'Objects have no redundancy until you add disks or machines and run `predastore rs set`.',
       nodes.some(({ gateway }) => gateway !== undefined)
         ? 'To add a machine: predastore token add'
         : `To add a machine, first set s3 = true in ${join(directory, NODE_FILES.config)} and restart: machines join through the S3 port.`,

@@ -2,7 +2,6 @@
 
 import { collect } from '../../../base/core/body.ts';
 import { RING_WEIGHT_MAX, RING_WEIGHT_MIN } from '../../../base/core/limits.ts';
-import { readInstalledNode } from '../../../cluster/enrollment/installed-node.ts';
 import { requireSameCluster, setUpJoiningNode } from '../../../cluster/enrollment/setup/joining-node.ts';
 import { decodeJoinToken } from '../../../cluster/enrollment/tokens/join-token.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
@@ -11,8 +10,8 @@ import type { JOIN } from '../declarations/enrollment.ts';
 import type { Input } from '../input.ts';
 import { EXIT, misuse } from '../command.ts';
 import { checkedAddress, runSetup, warn } from '../setup/run-setup.ts';
-import { clusterOfNode } from './default-node.ts';
 import { decimalIn, portIn } from '../values/numbers.ts';
+import { parityIn } from '../values/parity.ts';
 
 const TOKEN_BYTES_MAX = 4096;
 /** The limit of `s3.admin.membership`. */
@@ -27,6 +26,7 @@ export async function join(input: Input<typeof JOIN>): Promise<number> {
     domain: domainOf(flags.domain),
     weight: weightOf(flags.weight),
     onlyRole: onlyRoleOf(flags),
+    ...parityIn(flags),
   };
   const token = decodeJoinToken(await readToken(input.args[0], flags['token-file']));
   await runSetup(input, {
@@ -35,16 +35,9 @@ export async function join(input: Input<typeof JOIN>): Promise<number> {
     write: async (setup) => {
       for (const notice of await setUpJoiningNode(setup, token, wanted, systemClock)) warn(notice);
     },
-    describe: (_config, directory) => ({ document: {}, rows: [], advice: adviceOf(directory) }),
+    describe: () => ({ document: {}, rows: [], advice: ['`predastore status` shows the cluster.'] }),
   });
   return EXIT.ok;
-}
-
-function adviceOf(directory: string): readonly string[] {
-  const { parityShards } = clusterOfNode(readInstalledNode(directory), {}).config.erasure;
-  const unprotected =
-    'Objects have no parity, so the loss of any machine loses some. With three machines, run `predastore status --wait` and then `predastore rs set 2+1`. With two, the code is 1+1.';
-  return [...(parityShards === 0 ? [unprotected] : []), '`predastore status` shows the cluster.'];
 }
 
 function onlyRoleOf(flags: Input<typeof JOIN>['flags']): 'storage' | 'gateway' | undefined {

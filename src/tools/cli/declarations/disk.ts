@@ -1,6 +1,6 @@
 // Declares `predastore disk`.
 
-import { JSON_OPTION, OPERATOR } from '../shared-options.ts';
+import { JSON_OPTION, OPERATOR, PARITY_OPTIONS } from '../shared-options.ts';
 
 const KIND_OPTION = { '--kind KIND': 'ssd or hdd, for storage classes; add detects it by default' } as const;
 
@@ -12,7 +12,7 @@ export const DISK = {
     add: {
       args: 'PATH',
       summary: 'store shards in an empty directory, take a disk back, or cancel a drain',
-      options: KIND_OPTION,
+      options: { ...KIND_OPTION, ...PARITY_OPTIONS },
     },
     set: { args: 'DISK', summary: 'set the kind of a disk', options: KIND_OPTION },
     drain: { args: 'DISK', summary: 'move all shards of a disk to the other disks of its node' },
@@ -31,6 +31,6 @@ export const DISK = {
     },
   },
   options: { '--node ID': 'the node; default: the one on this machine', ...JSON_OPTION },
-  rules: { once: ['node'] },
+  rules: { once: ['node'], excludes: { parity: ['no-parity'] } },
   details: 'DISK is the id or the path of a disk. Paths are absolute, and on the machine of the node.',
 } as const;

@@ -1,6 +1,6 @@
 // Declares `predastore init`, `token` and `join`.
 
-import { JSON_OPTION, OPERATOR } from '../shared-options.ts';
+import { JSON_OPTION, OPERATOR, PARITY_OPTIONS } from '../shared-options.ts';
 
 const SETUP_OPTIONS = {
   '--config-dir DIR': 'directory for configuration and keys (PREDASTORE_CONFIG_DIR)',
@@ -60,9 +60,16 @@ export const JOIN = {
     '--weight N': 'share of the data, 0.01 to 64; default: by capacity',
     '--no-s3': 'store shards, but open no S3 port',
     '--no-storage': 'serve S3, but store neither shards nor metadata',
+    ...PARITY_OPTIONS,
     ...SETUP_OPTIONS,
   },
-  rules: { excludes: { 'no-s3': ['port'], 'no-storage': ['shard-port', 'domain', 'weight'] } },
+  rules: {
+    excludes: {
+      'no-s3': ['port'],
+      'no-storage': ['shard-port', 'domain', 'weight', 'parity', 'no-parity'],
+      parity: ['no-parity'],
+    },
+  },
   details: `\`predastore token add\` on a node prints this command with its TOKEN. With - for TOKEN, it reads the token
 from standard input.
 ${SETUP_DETAILS}`,

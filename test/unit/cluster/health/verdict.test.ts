@@ -479,16 +479,24 @@ describe('full storage', () => {
   });
 });
 
+const FULL_DISK = { disk: 1, state: 'active', file_system: 'a', used_bytes: 90, room_bytes: 10 };
+
 test.each([
-  ['two machines', {}, {}, ['parity-not-set']],
-  ['two machines whose operator has chosen it', { reencoding: { state: 'done' } }, {}, []],
-  ['two nodes of one machine', {}, { host: '[::1]' }, []],
-  ['a machine beside one that holds no shards', {}, { outside: [2] }, []],
-])('the warnings about the code 1+0 on %s', (_name, report, layout, codes) => {
-  const nodes = [1, 2].map((id) => up(id, { parity_shards: 0, lowest_parity: 0, ...report }));
-  const { findings, caught_up: isCaughtUp } = verdict(nodes, layout);
-  expect(findings.filter(({ severity }) => severity === 'warning').map(({ code }) => code)).toEqual(codes);
-  expect(isCaughtUp).toBe(true);
+  ['two machines', {}, {}, ['degraded', false, /about to get the erasure code 1\+1/]],
+  [
+    'two full machines',
+    { disks: [FULL_DISK] },
+    {},
+    ['degraded', true, /no parity.* it holds 180 B.*rs set 1\+0/],
+  ],
+  ['two machines whose operator has chosen it', { code_choice: 'operator' }, {}, ['healthy', true, /^$/]],
+  ['two nodes of one machine', {}, { host: '[::1]' }, ['healthy', true, /^$/]],
+  ['a machine beside one that holds no shards', {}, { outside: [2] }, ['healthy', true, /^$/]],
+])('the verdict on the code 1+0 on %s', (_name, report, layout, [state, isCaughtUp, reason]) => {
+  const unprotected = { parity_shards: 0, lowest_parity: 0, code_choice: 'automatic', ...report };
+  const health = verdict([up(1, unprotected), up(2, unprotected)], layout);
+  expect([health.state, health.caught_up]).toEqual([state, isCaughtUp]);
+  expect(health.reasons.join()).toMatch(reason);
 });
 
 test('a frozen node is told from a stopped one', () => {

@@ -1,0 +1,140 @@
+// Settles the question of parity before a disk or a machine is added, so that no store spreads its objects
+// without parity unless its operator has chosen that.
+//
+// Invariant: a refusal changes nothing, and names the usable space and the option of each choice.
+
+import { bytesText } from '../../base/core/amounts.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { SpaceStat } from '../../base/platform/files.ts';
+import { fullBytesOf, watermarksOn } from '../../base/platform/space-account.ts';
+import { invalidRequest } from '../../contracts/s3-errors.ts';
+import type { MemberTable } from '../../metadata/tables/member-table.ts';
+import { codeName, codeOf, type BlobLayout } from '../../storage/placement/blob-layout.ts';
+import {
+  isSpread,
+  parityOutlookOf,
+  type AddedSpace,
+  type ParityOutlook,
+  type StoringNode,
+} from '../../storage/placement/code-for-space.ts';
+import { activeDisksOf } from '../../storage/placement/reported-space.ts';
+import type { ClusterLayout } from './cluster-layout.ts';
+import { hasAutomaticCode, withCode } from './code-choice.ts';
+
+const CAUSES = {
+  'too-full': 'The stored objects would not fit with parity',
+  'nearly-full': 'With parity, the store would have little room left',
+  unequal: 'The sizes differ so much that parity would leave much of the space unused',
+};
+const EITHER = 'Repeat the command with --parity or --no-parity.';
+
+export interface AddedSpaceParts {
+  readonly layout: Pick<ClusterLayout, 'config' | 'change'>;
+  readonly members: Pick<MemberTable, 'cluster' | 'list' | 'ring'>;
+  /** Asks the node now. Undefined: it does not answer. */
+  readonly statusOf: (node: NodeId) => Promise<StoringNode['status']>;
+  readonly clock: Clock;
+}
+
+export interface Addition {
+  /** Undefined if nothing is added that could fail separately. */
+  readonly place: (Omit<AddedSpace, 'bytes'> & { readonly space: SpaceStat | undefined }) | undefined;
+  /** What the operator has asked for, if anything. */
+  readonly parity: boolean | undefined;
+}
+
+/** Stores the choice, and resolves with a sentence for the operator if the store is about to get parity. */
+export type RecordChoice = () => Promise<string | undefined>;
+
+/** Changes nothing. Rejects with `InvalidRequest` if the operator has to choose, or has chosen in vain. */
+export async function checkAddition(
+  parts: AddedSpaceParts,
+  { place, parity }: Addition,
+): Promise<RecordChoice> {
+  const { layout, members } = parts;
+  const code = codeOf(layout.config.erasure);
+  if (code.m > 0 || !hasAutomaticCode(members)) {
+    requireAgreement(code, parity);
+    return () => Promise.resolve(undefined);
+  }
+  if (parity === false) return () => declineParity(parts);
+  const outlook = place && (await outlookWith(parts, place, parity === true));
+  if (outlook?.obstacle === 'too-full' || (outlook?.obstacle !== undefined && parity !== true))
+    throw invalidRequest(`${CAUSES[outlook.obstacle]}, so nothing was changed. ${choicesOf(outlook)}`);
+  return async () => {
+    if (outlook === undefined && parity === undefined) return undefined;
+    await layout.change((record) => ({ ...record, wantsParity: true }));
+    return (
+      outlook &&
+      `The store now gives its objects parity, with the code ${codeName(outlook.code)}, and about ${bytesText(outlook.bytesWithParity)} of objects fit. "predastore status --wait" waits until all have it.`
+    );
+  };
+}
+
+function requireAgreement(code: BlobLayout, parity: boolean | undefined): void {
+  if (parity === undefined || parity === code.m > 0) return;
+  throw invalidRequest(
+    `The cluster has the erasure code ${codeName(code)}, which only "predastore rs set" changes. Omit ${parity ? '--parity' : '--no-parity'}.`,
+  );
+}
+
+/** The members of the ring, each with the status that it reports now. */
+export function storingNodesOf({
+  members,
+  statusOf,
+}: Pick<AddedSpaceParts, 'members' | 'statusOf'>): Promise<readonly StoringNode[]> {
+  const hosts = new Map(members.list().map(({ id, host }) => [id, host]));
+  return Promise.all(
+    (members.ring?.record.nodes ?? []).map(async ({ id, domain, disks, state }) => ({
+      ...{ id, domain, disks, host: hosts.get(id) ?? '', isDraining: state !== 'active' },
+      status: await statusOf(id),
+    })),
+  );
+}
+
+/** Undefined if there is nothing to ask, or the sizes are unknown and the operator wants parity anyway. */
+async function outlookWith(
+  parts: AddedSpaceParts,
+  { space, ...place }: NonNullable<Addition['place']>,
+  isWanted: boolean,
+): Promise<ParityOutlook | undefined> {
+  const nodes = await storingNodesOf(parts);
+  // Several machines may join at once, and the first of them has settled the question.
+  const isSettled = parts.members.cluster?.record.wantsParity === true && isSpread(nodes);
+  const silent = nodes.find(({ status }) => status === undefined);
+  if (space === undefined || silent !== undefined) {
+    if (isWanted || isSettled) return undefined;
+    throw invalidRequest(
+      silent === undefined
+        ? 'This machine has an earlier release, which cannot tell whether parity fits. Upgrade it first.'
+        : `Node ${silent.id} does not answer, so it is not known whether parity fits. ${EITHER}`,
+    );
+  }
+  // A disk may replace the only one, which has failed.
+  if (place.host === undefined && nodes.every(({ status }) => activeDisksOf(status, undefined)?.length === 0))
+    return undefined;
+  const { totalBytes, availableBytes } = space;
+  const reserveBytes = fullBytesOf(totalBytes, watermarksOn(totalBytes, parts.layout.config.watermark).full);
+  return parityOutlookOf(nodes, { ...place, bytes: Math.max(0, Math.floor(availableBytes - reserveBytes)) });
+}
+
+async function declineParity({ layout, clock }: AddedSpaceParts): Promise<undefined> {
+  const started = new Date(clock.nowMs()).toISOString();
+  await layout.change((record) => {
+    if (record.erasure.parityShards > 0)
+      throw invalidRequest('The cluster has just got parity. Omit --no-parity.');
+    return withCode(record, record.erasure, started, 'operator');
+  });
+  return undefined;
+}
+
+function choicesOf(outlook: ParityOutlook): string {
+  const { code, storedBytes, bytesWithParity, bytesWithoutParity, obstacle } = outlook;
+  return [
+    `The store holds ${bytesText(storedBytes)}.`,
+    `With --parity (code ${codeName(code)}), ${bytesText(bytesWithParity)} of objects fit, and they survive the loss of one disk or machine.`,
+    `With --no-parity (code 1+0), ${bytesText(bytesWithoutParity)} fit, and the loss of any disk loses objects.`,
+    obstacle === 'too-full' ? 'Repeat the command with --no-parity, or delete objects first.' : EITHER,
+  ].join(' ');
+}

@@ -1,0 +1,100 @@
+// Which erasure code a cluster chooses for its machines and disks, and when it leaves that to the operator.
+
+import { expect, test } from '@jest/globals';
+import { nextCodeOf, parityOutlookOf } from '../../../../src/storage/placement/code-for-space.ts';
+
+const GIB = 2 ** 30;
+
+/** Each disk is `SIZE` or `STORED/SIZE` in GiB. Spaces separate the disks, and `|` the machines. */
+function cluster(layout: string, code = '1+0', change = (_id: number) => ({})) {
+  const [k, m] = code.split('+').map(Number);
+  return layout.split('|').map((machine, at) => {
+    const id = at + 1;
+    const disks = machine.split(' ').map((text, disk) => {
+      const [size, stored = 0] = text
+        .split('/')
+        .reverse()
+        .map((part) => Number(part) * GIB);
+      const room = { room_bytes: size - stored, free_bytes: size - stored, near_full_bytes: size / 10 };
+      return { state: 'active', file_system: `${id}.${disk}`, used_bytes: stored, ...room };
+    });
+    const { status = {}, ...place } = change(id);
+    const report = { data_shards: k, parity_shards: m, code_choice: 'automatic', disks, ...status };
+    return {
+      id,
+      host: `host-${id}`,
+      isDraining: false,
+      status: status === null ? undefined : report,
+      ...place,
+    };
+  });
+}
+
+function next(...args: Parameters<typeof cluster>) {
+  const code = nextCodeOf(cluster(...args));
+  return typeof code === 'object' ? `${code.k}+${code.m}` : code;
+}
+
+test.each([
+  ['100', '1+0', undefined],
+  ['100 100', '1+0', '1+1'],
+  ['100 100 100', '1+0', '1+1'],
+  ['100 100 100', '1+1', undefined],
+  ['100|100', '1+0', '1+1'],
+  ['100|100|100', '1+0', '2+1'],
+  ['100|100|100', '1+1', '2+1'],
+  ['100|100|100|100|100', '2+1', undefined],
+  ['100|100', '2+1', undefined],
+  ['5|100|100', '1+0', '1+1'],
+  ['5|100|100', '1+1', undefined],
+  ['95/100|95/100|100', '1+1', undefined],
+  ['100 190', '1+0', '1+1'],
+  ['100 210', '1+0', 'undecided'],
+  ['66/100 100', '1+0', '1+1'],
+  ['67/100 100', '1+0', 'undecided'],
+  ['40/100|40/100|40/100', '1+0', '2+1'],
+  ['95/100|100|100', '1+0', 'undecided'],
+])('the disks %s with the code %s lead to %s', (layout, code, expected) => {
+  expect(next(layout, code)).toBe(expected);
+});
+
+const onSecond = (fields: object) => (id: number) => (id === 2 ? fields : {});
+
+test.each([
+  ['has a chosen code', { status: { code_choice: 'operator' } }, undefined],
+  ['does not answer', { status: null }, undefined],
+  ['is draining', { isDraining: true, host: 'other' }, '1+1'],
+  ['shares the first machine', { host: 'host-1' }, '1+1'],
+  ['shares a failure domain', { domain: 'host-1' }, '1+1'],
+  ['has release 0.9.0', { status: { code_choice: undefined } }, 'undecided'],
+  ['has objects with more parity', { status: { code_choice: 'unknown' } }, 'undecided'],
+])('three nodes, of which one %s', (_name, fields, expected) => {
+  expect(next('100|100|100', '1+0', onSecond(fields))).toBe(expected);
+});
+
+test('directories on one file system get no parity', () => {
+  const nodes = cluster('100 100');
+  nodes[0].status.disks[1].file_system = '1.0';
+  expect(nextCodeOf(nodes)).toBeUndefined();
+});
+
+test.each([
+  ['5 100', '1+1'],
+  ['80/100 100', '1+1'],
+  ['90/100 100', 'undecided'],
+])("with the operator's consent, the disks %s lead to %s", (layout, expected) => {
+  expect(next(layout, '1+0', () => ({ status: { code_choice: 'parity' } }))).toBe(expected);
+});
+
+test.each([
+  ['10/100', 1, 100, [100, 200, undefined]],
+  ['1/5', 1, 100, [5, 105, 'unequal']],
+  ['75/100', 2, 100, [100, 200, 'nearly-full']],
+  ['99/100', 2, 100, [100, 200, 'too-full']],
+  ['60/100|60/100', 3, 100, [200, 300, undefined]],
+])('the outlook of %s when node %i brings %i', (layout, id, size, expected) => {
+  const outlook = parityOutlookOf(cluster(layout), { id, host: `host-${id}`, bytes: size * GIB });
+  expect([outlook.bytesWithParity / GIB, outlook.bytesWithoutParity / GIB, outlook.obstacle]).toEqual(
+    expected,
+  );
+});
