@@ -9,6 +9,7 @@ import { DAMAGE } from './damage/damage.ts';
 import { READ_ERRORS } from './damage/read-errors.ts';
 import { LOSSY, RECOVERABLE } from './disasters.ts';
 import { LOSSES, LOSSES_OF_SHARDS, OUTAGES } from './faults.ts';
+import { GROWTH } from './growth.ts';
 import { HEALTH_CASES } from './health-cases.ts';
 import { PROCEDURES } from './procedures.ts';
 import { RARE_FAILURES } from './rare-failures.ts';
@@ -36,6 +37,7 @@ const TABLES: readonly (readonly [Table, Needs])[] = [
   [RECOVERABLE, {}],
   [LOSSY, {}],
   [SPACE, { weight: 0.2 }],
+  [GROWTH, { weight: 0.5, hasSmallLimits: true, fits: (shape) => shape === SHAPES['one-disk'] }],
   [RARE_FAILURES, { comesLate: true, weight: 0.6, thorough: 0, stateCalls: 40, hasSmallLimits: true }],
 ];
 const RARE_WEIGHT = 0.5;
@@ -87,10 +89,12 @@ export function drawPlan({ seed, shape, episodes, only }: Choices, chance: Seede
   const isLong = (position + 1) % LONG_EVERY === 0 && (only ?? episodes) === undefined;
   const shapes = Object.keys(SHAPES).filter((name) => fits(main, SHAPES[name]!));
   const shapeName = shape ?? pickByWeight(chance, shapes, (name) => (isLong ? 1 : SHAPES[name]!.weight));
-  // A lossy disaster ends a run, and a full cluster is not healthy enough for the other situations.
+  // A lossy disaster or a growth ends a run, and a full cluster is not healthy enough for other situations.
   const others = fitting(shapeName).filter(
     (one) =>
-      one.table !== LOSSY && (one.table === SPACE) === (main.table === SPACE) && sharesSetUp(one, main),
+      ![LOSSY, GROWTH].includes(one.table) &&
+      (one.table === SPACE) === (main.table === SPACE) &&
+      sharesSetUp(one, main),
   );
   const count = others.length === 0 ? 1 : (episodes ?? (isLong ? chance.integer(4, 6) : 1));
   const earlier = Array.from({ length: count - 1 }, () => pickByWeight(chance, others, weightOf));

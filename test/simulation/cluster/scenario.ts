@@ -9,6 +9,7 @@ import { LOSSY, RECOVERABLE } from './disasters.ts';
 import { DiskChecks } from './disk-checks.ts';
 import { LOSSES, LOSSES_OF_SHARDS, endOutages, OUTAGES } from './faults.ts';
 import { followRecovery, observeBeforeLoss, requireNoLoss } from './follow-recovery.ts';
+import { GROWTH } from './growth.ts';
 import { DATA_DIRECTORY, type Host } from './host.ts';
 import { Operator } from './operator.ts';
 import { drawPlan, type Choices, type Plan, type Situation, type Table } from './plan.ts';
@@ -56,7 +57,7 @@ export class Scenario {
     const chance = (this.#chance = options.chance.fork('scenario'));
     const { main, shapeName } = (this.plan = drawPlan(choices, options.chance.fork('plan')));
     const disks = options.chance.fork('disks');
-    const hasSmallDisks = main.table === SPACE;
+    const hasSmallDisks = main.table === SPACE || main.table === GROWTH;
     this.#seed = choices.seed;
     this.#shape = SHAPES[shapeName]!;
     const onCommand = (args: readonly string[]) => {
@@ -75,7 +76,8 @@ export class Scenario {
       hasLargeBodies: main.table === SLOWNESS,
     });
     limitChanges.push(...(main.limitChanges ?? []));
-    const nextDiskBytes = hasSmallDisks ? drawDiskSizes(disks, this.#shape) : undefined;
+    const grown = main.table === GROWTH ? { ...this.#shape, machines: 3 } : this.#shape;
+    const nextDiskBytes = hasSmallDisks ? drawDiskSizes(disks, grown) : undefined;
     const site = (this.#site = new Site({ ...options, settings, limitChanges, nextDiskBytes, onCommand }));
     site.note(`the changed limits are [${limitChanges.join(', ')}]`);
     const checks = (this.checks = new DiskChecks(site.time, () => site.network.machines.values()));
@@ -112,6 +114,7 @@ export class Scenario {
   async run(): Promise<void> {
     const [site, shape] = [this.#site, this.#shape];
     const { main, earlier, isThorough } = this.plan;
+    if (main.table === GROWTH) return this.#grow();
     await site.callFaults.failing(main.failingInSetUp ?? [], () =>
       setUp(site, this.#operator, narrowed(shape, main), this.#chance),
     );
@@ -128,6 +131,13 @@ export class Scenario {
     if (main.table === LOSSY) await followRecovery(this.#context(site.hosts[0]!));
     else await this.#readAfterGrace();
     if (isThorough) await this.#deleteAll();
+  }
+
+  /** The situation builds its own cluster. */
+  async #grow(): Promise<void> {
+    await this.#site.init();
+    await this.#clients.connect(this.#seed);
+    await this.#begin(this.plan.main);
   }
 
   /** A full cluster is not healthy, so these episodes do not mix with the others. */

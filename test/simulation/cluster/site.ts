@@ -21,7 +21,7 @@ import { DEGRADED_WRITE } from './workload/caller.ts';
 
 const KEY_FILE = `${CONFIG_DIRECTORY}/encryption.key`;
 const CONFIG_FILE = `${CONFIG_DIRECTORY}/cluster.toml`;
-const SETUP_FLAGS = ['--data-dir', DATA_DIRECTORY, '--no-start'];
+export const SETUP_FLAGS = ['--data-dir', DATA_DIRECTORY, '--no-start'];
 const NATS_PORT = 4222;
 /** A client gives a request up soon after this time. */
 const PAUSE_MS_MAX = 80_000;
@@ -145,7 +145,7 @@ export class Site {
       CONFIG_FILE,
       withSettings(files.readFile(CONFIG_FILE).toString(), this.#options.settings),
     );
-    await this.#start(host);
+    await this.start(host);
     if (!files.exists(`${host.nodeDirectory}/view/last-start`, 'synced'))
       throw new Violation(`after a power cut, ${host.name} would take its data directory for a copy`);
   }
@@ -155,7 +155,7 @@ export class Site {
     const host = this.newHost();
     const create = async () => JSON.parse((await this.insist('token', 'create', '--json')).stdout).token;
     await this.#setUp(host, 'join', token ?? (await create()), ...flags);
-    await this.#start(host);
+    await this.start(host);
     return host;
   }
 
@@ -252,7 +252,8 @@ export class Site {
     if (unsynced.length > 0) throw new Violation(`${args[0]} has not synced ${unsynced.join(', ')}`);
   }
 
-  async #start(host: Host): Promise<void> {
+  /** Starts the node of a machine that has been set up. */
+  async start(host: Host): Promise<void> {
     this.hosts.push(host);
     host.start();
     await this.until(`${host.name} is ready`, () => host.isReady);

@@ -60,7 +60,14 @@ const REGRESSIONS = {
 /** The situations that check the ordinary work of a cluster. */
 const BASICS = {
   // A group commit that is torn loses no acknowledged change, and applies none twice.
-  'one-disk': ['the power is cut while commits share a batch'],
+  'one-disk': [
+    'the power is cut while commits share a batch',
+    // Growth brings parity, and spreads no object before that.
+    'a second disk brings parity',
+    'three machines bring parity',
+    'a new disk is lost before it has its copies',
+    'a new machine is lost before it has its copies',
+  ],
   // Clients race and take snapshots. Shards are durable, scrubbed and repaired, and orphans are collected.
   'four-disks': [
     'objects are encoded again, and then rebuilt',
