@@ -97,6 +97,7 @@ export const TASK_STOPS = {
   'following the metadata members': RETRIES,
   'coordinating the metadata members': RETRIES,
   'removing the servers of former metadata members': 'No change of the members waits for it.',
+  'deleting the store of the single NATS server': 'Nothing waits for it, and `kms list` names the store.',
   'following the address': RETRIES,
   'reporting to the storage nodes': { 'node-down': 'No report of the gateway arrives.' },
   'probing the ports of other nodes':

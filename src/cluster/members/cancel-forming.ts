@@ -5,8 +5,7 @@
 //   2. The record is written last. Until then, a start repeats the step.
 //   3. The record keeps `carriedFrom`, because one without it never replaces one with it (cluster-layout.ts).
 
-import { readdir, rename, rm } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { rename, rm } from 'node:fs/promises';
 import { withoutUndefined } from '../../contracts/config/schema.ts';
 import { pathExists } from '../../base/platform/if-exists.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
@@ -16,7 +15,7 @@ import type { DataDirectory } from '../../storage/data-directory/data-directory.
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
 import { discardCarriedStreams } from '../nats-server/carried-streams.ts';
 import { natsStoreOf } from '../nats-server/nats-conf.ts';
-import { isSingleServerStore } from '../nats-server/single-server-store.ts';
+import { isSingleServerStore, storesMovedAside } from '../nats-server/single-server-store.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { writeLayoutCopy } from '../layout/layout-copy.ts';
@@ -57,8 +56,7 @@ export async function cancelForming(
 async function putSingleStoreBack({ nats }: DataDirectory, clock: Clock): Promise<void> {
   const store = natsStoreOf(nats);
   if (isSingleServerStore(store)) return;
-  const aside = (await readdir(nats)).filter((name) => name.startsWith(`${basename(store)}.aside-`)).sort();
-  const single = aside.map((name) => join(nats, name)).findLast(isSingleServerStore);
+  const single = (await storesMovedAside(nats)).findLast(isSingleServerStore);
   if (single === undefined) {
     throw invalidConfig(
       `the step to three metadata members cannot be cancelled, because ${store}.aside-* is gone. Start one of the new members.`,

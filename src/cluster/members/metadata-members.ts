@@ -17,7 +17,7 @@ import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';
 import { natsServerName } from '../nats-server/nats-conf.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
-import { Task, type TaskOptions } from '../../base/platform/task.ts';
+import { Task, warnOfFailure, type TaskOptions } from '../../base/platform/task.ts';
 import { invalidRequest } from '../../contracts/s3-errors.ts';
 import { ringOfConfig } from '../cluster-ring.ts';
 import { followingRecord, type ClusterLayout } from '../layout/cluster-layout.ts';
@@ -35,6 +35,7 @@ import {
   type Situation,
 } from './member-plan.ts';
 import type { Participant } from './participant.ts';
+import { deleteReplacedStores } from './replaced-stores.ts';
 import { removeReturnedServer } from './returned-servers.ts';
 import { joinHostPort } from '../../base/core/host-port.ts';
 
@@ -98,6 +99,14 @@ export class MetadataMembers {
         },
       }).start(runtime.logger);
     startTask('coordinating the metadata members', (task) => members.#coordinate(task));
+    new Task({
+      ...followingRecord(layout),
+      name: 'deleting the store of the single NATS server',
+      clock: runtime.clock,
+      signal: members.#stopping.signal,
+      step: () => deleteReplacedStores(participant.natsDirectory, parts, runtime.logger),
+      onFailure: warnOfFailure(runtime.logger, 'cannot delete the store of the single NATS server'),
+    }).start(runtime.logger);
     const { system } = parts;
     if (system !== undefined)
       startTask('removing the servers of former metadata members', () =>

@@ -55,6 +55,10 @@ export class Participant implements PeerHandler {
     this.#parts = parts;
   }
 
+  get natsDirectory(): string {
+    return this.#parts.directory.nats;
+  }
+
   get peers(): MemberPeers {
     return present(this.#link, 'the connection to NATS').peers;
   }

@@ -6,10 +6,11 @@
 // store aside. An interrupted start repeats these steps. carried-streams.ts takes care of the other streams.
 
 import { once } from 'node:events';
+import { readdir } from 'node:fs/promises';
 import { createServer } from 'node:net';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { natsNodes, natsEncrypted, type Config, type NatsNode } from '../../contracts/config/config.ts';
-import { pathExists } from '../../base/platform/if-exists.ts';
+import { ifExists, pathExists } from '../../base/platform/if-exists.ts';
 import { assert } from '../../base/core/assert.ts';
 import { invalidConfig, PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';
@@ -52,6 +53,13 @@ export function isClusteredStore(store: string): boolean {
 /** Whether it holds the metadata of a server that ran alone. */
 export function isSingleServerStore(store: string): boolean {
   return pathExists(join(store, 'jetstream', '$G', 'streams', METADATA_STREAM)) && !isClusteredStore(store);
+}
+
+/** The paths in the `directory` of a NATS server, the oldest first. */
+export async function storesMovedAside(directory: string): Promise<readonly string[]> {
+  const prefix = `${basename(natsStoreOf(directory))}.aside-`;
+  const names = ((await ifExists(readdir(directory))) ?? []).filter((name) => name.startsWith(prefix));
+  return names.sort().map((name) => join(directory, name));
 }
 
 /** Does nothing unless the configuration has several servers and the store was written by a single one. */

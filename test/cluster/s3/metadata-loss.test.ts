@@ -144,7 +144,11 @@ test('one server grows to three by the configuration alone, also after a crash',
   await cluster.reconfigure({ nodes: 3, dataShards: 2, parityShards: 1, config: CONFIG, s3: NO_READ_CACHE });
   await startAll();
   for (const node of NODES) await expectObjectsAt(node);
-  expect(await readdir(pathOf(1, 'nats'))).toContainEqual(expect.stringMatching(/^store\.aside-/));
+  await until(
+    async () => (await cluster.log(1)).includes('deleted the store of the single NATS server'),
+    120_000,
+  );
+  expect(await readdir(pathOf(1, 'nats'))).not.toContainEqual(expect.stringMatching(/^store\.aside-/));
   // It has no parity until it is uploaded again, and `status --caught-up` waits for that.
   await put(cluster.s3(2, 6), 'from one server', 20_000);
 }, 240_000);
