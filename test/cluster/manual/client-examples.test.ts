@@ -148,14 +148,19 @@ test(
   TIMEOUT_MS,
 );
 
-test('the npm package of the server has the client and the definitions of its API', () => {
+test('the npm package of the server has nats-server, the client and the definitions of its API', () => {
   mkdirSync(join(work, 'server'));
-  const files = execFileSync('tar', ['-tf', buildNpmPackage(join(work, 'stage'), join(work, 'server'))], {
-    encoding: 'utf8',
-  });
+  const files = execFileSync(
+    'tar',
+    ['-tvf', buildNpmPackage(join(work, 'stage'), join(work, 'server'), { x64: '/bin/true' })],
+    {
+      encoding: 'utf8',
+    },
+  );
 
   for (const path of ['dist/src/net/client/index.js', 'schemas/', 'subjects/exchanges/', 'docs/examples/'])
     expect(files).toContain(`package/${path}`);
+  expect(files).toMatch(/^-rwx.* package\/dist\/nats-server\/x64$/m);
 }, 120_000);
 
 (hasGo ? test : test.skip)(
