@@ -14,12 +14,9 @@ interface Line {
   readonly args: readonly string[];
 }
 
-/** Released versions named `--clear` differently in each command. */
-const CLEARING = ['clear', 'lift', 'remove'];
-
 /** `values` are the options that set the setting. Undefined if the line has none of the three. */
 export function actionOf(flags: Flags, values: readonly string[]): 'show' | 'set' | 'clear' | undefined {
-  const [value, clearing, show] = [values, CLEARING, ['show']].map((names) =>
+  const [value, clearing, show] = [values, ['clear'], ['show']].map((names) =>
     names.find((name) => flags[name] !== undefined),
   );
   if (show !== undefined && (value ?? clearing) !== undefined)

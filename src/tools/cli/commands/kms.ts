@@ -86,7 +86,7 @@ function requestOf({ flags, subcommand, args }: Input<typeof KMS>, account: stri
     account,
     alias,
     description,
-    guard: flags['vault-key'] ?? flags.guard,
+    guard: flags['vault-key'],
     days: days === undefined ? undefined : wholeNumberIn('--days', days, WAITING_DAYS),
   });
 }

@@ -8,14 +8,16 @@ const SHOW_OR_CLEAR = {
   ...JSON_OPTION,
 } as const;
 
-/** `--bucket`, `--lift` and `--remove` are the spellings of released versions, which the help omits. */
 const BUCKET_SETTING = {
   ...OPERATOR,
   args: '[BUCKET] [CLUSTER]',
   insteadOfArgument: ['bucket', 'account', 'cluster'],
 } as const;
 
-const TARGET = { '--bucket NAME': '', '--account ACCOUNT': 'select an account instead of a bucket' } as const;
+const TARGET = {
+  '--bucket NAME': 'same as BUCKET',
+  '--account ACCOUNT': 'select an account instead of a bucket',
+} as const;
 
 export const BUCKET = {
   summary: 'list, add, remove or configure buckets',
@@ -60,7 +62,6 @@ export const BUCKET_RATE_LIMIT = {
     ...TARGET,
     '--requests N': 'requests per second',
     '--bytes SIZE': 'bytes per second, in both directions together: 64K or more, also as 50M or 1G',
-    '--lift': '',
     ...SHOW_OR_CLEAR,
   },
   rules: { once: ['bucket', 'account'] },
@@ -75,13 +76,12 @@ export const BUCKET_FAST_READS = {
   ...BUCKET_SETTING,
   summary: 'show, set or clear the options that shorten the reads of a bucket or of the cluster',
   options: {
-    '--bucket NAME': '',
+    '--bucket NAME': 'same as BUCKET',
     '--cluster': 'instead of BUCKET: all buckets, including future ones; only for --leases',
     '--leases': 'read all keys under a lease instead of asking a quorum; this assumes working clocks',
     '--write-once PATTERN...': 'read only these keys under a lease',
     '--full-copy PATTERN...': 'keys that are stored as full copies, which need more space',
     '--lease-ms N': 'the duration of a lease, 20 to 2000; default 100',
-    '--remove': '',
     '--convert': 'then rewrite the stored objects to match --full-copy; Ctrl-C stops, a new run continues',
     ...SHOW_OR_CLEAR,
   },

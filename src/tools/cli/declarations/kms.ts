@@ -2,49 +2,39 @@
 
 import { JSON_OPTION, OPERATOR, OWNER_OPTION } from '../shared-options.ts';
 
-// Released versions took every option with every subcommand.
-const IGNORED_BY_READS = { ignores: ['alias', 'description', 'vault-key', 'guard', 'days'] } as const;
-const IGNORED_BY_CHANGES = { ignores: ['alias', 'description', 'days'] } as const;
-
 export const KMS = {
   ...OPERATOR,
   summary: 'manage the KMS keys for server-side encryption (SSE-KMS)',
   subcommands: {
-    list: { summary: 'list the keys', rules: IGNORED_BY_READS },
+    list: { summary: 'list the keys' },
     add: {
       summary: 'create a key',
       options: {
         '--alias NAME': 'an alias, used as alias/NAME',
         '--description TEXT': 'a description',
         '--vault-key NAME': 'the transit key in Vault that wraps the key',
-        '--guard NAME': '',
       },
       rules: {
         mayBeEmpty: ['alias', 'description'],
-        ignores: ['days'],
-        overrides: { 'vault-key': ['guard'] },
       },
     },
     describe: {
       args: 'KEY',
       summary: 'show a key and count what is encrypted under it',
-      rules: IGNORED_BY_READS,
     },
-    show: { args: 'KEY', summary: 'same as describe', rules: IGNORED_BY_READS },
+    show: { args: 'KEY', summary: 'same as describe' },
     rotate: {
       args: 'KEY',
       summary: 'give new objects a new secret; old ones stay readable',
-      rules: IGNORED_BY_CHANGES,
     },
-    disable: { args: 'KEY', summary: 'refuse every use of a key', rules: { ignores: ['description'] } },
-    enable: { args: 'KEY', summary: 'undo disable', rules: IGNORED_BY_CHANGES },
+    disable: { args: 'KEY', summary: 'refuse every use of a key' },
+    enable: { args: 'KEY', summary: 'undo disable' },
     remove: {
       args: 'KEY',
       summary: 'count what is encrypted under a key, and schedule its deletion',
       options: { '--days N': 'the waiting period, 7 to 30 days; default 30' },
-      rules: { ignores: ['description'] },
     },
-    restore: { args: 'KEY', summary: 'cancel the deletion', rules: IGNORED_BY_CHANGES },
+    restore: { args: 'KEY', summary: 'cancel the deletion' },
   },
   sharesOptions: true,
   options: { ...OWNER_OPTION, ...JSON_OPTION },

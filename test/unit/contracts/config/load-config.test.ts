@@ -302,6 +302,17 @@ interval_seconds = 5
     expect(() => parsed('[iam]\nmaster_key_path = "m"\nnats_token = "t"\n')).toThrow(/nats_url/);
   });
 
+  test.each(['', 'port = 7000\n'])(
+    'accepts [quic_tickets] with one notice that it has no effect (%j)',
+    (keys) => {
+      const parsed = (text: string) => parse(HEAD + RS + host(1) + host(2) + host(3) + text);
+      expect(parsed(`[quic_tickets]\n${keys}`).notices).toEqual([
+        'quic_tickets has no effect: bodies always travel over NATS',
+        ...parsed('').notices,
+      ]);
+    },
+  );
+
   test('accepts seal_workers with a notice that it has no effect', () => {
     const parsed = (text: string) => parse(HEAD + RS + host(1) + host(2) + host(3) + text);
     expect(parsed('').segments).toEqual({ directWrites: true });

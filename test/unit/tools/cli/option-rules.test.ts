@@ -107,7 +107,6 @@ test.each([
 test.each([
   ['key list --bucket logs', '--bucket has no effect on predastore key list'],
   ['key remove ID --name ci', '--name has no effect'],
-  ['kms enable KEY --days 7', '--days has no effect'],
   ['ls --quic', '--quic has no effect'],
   ['ls --nkey a --creds b', '--creds has no effect with --nkey'],
   ['import --from a --from b', '--from was given several values'],
