@@ -106,7 +106,7 @@ function testOperation() {
     await run(OPERATION, 'Upgrade from 0.6.0');
     await run(OPERATION, 'Settings');
 
-    await container.run(`curl --fail http://${HOST_ADDRESS}:8660/readyz`);
+    expect(await acceptsConnections(HOST_ADDRESS, 8081)).toBe(true);
   });
 
   test('the variables in the drop-in take effect', async () => {
@@ -175,8 +175,8 @@ function testOperation() {
       expect(await s3('predastore/deleted')).toContain('NoSuchKey');
       expect(await s3('photos/cat')).toBe('of a tenant');
       expect(await unitProperty('NRestarts')).toBe('0');
-      const pid = await container.run('cat /var/lib/spinifex/predastore/predastore.pid');
-      expect(await container.run(`cat /proc/${pid.trim()}/cmdline`)).toContain('s3d');
+      const pid = await unitProperty('MainPID');
+      expect(await container.run(`cat /proc/${pid}/cmdline`)).toContain('s3d');
       const rules = await container.run('nft list ruleset');
       expect(rules).toContain('tcp dport { 4222, 4248, 7660, 8474, 8660, 9660 }');
       expect(rules).not.toContain('19660');
