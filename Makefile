@@ -20,7 +20,7 @@ endif
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: help compile build dev test-servers test-tools shipped-programs nats-cli test test-all test-durations test-long test-without-core test-long-without-core test-faults test-growth test-site test-guests test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit docs certs bench bench-release bench-overload bench-disk-space bench-perturbation clean \
+.PHONY: help compile build dev test-servers test-tools shipped-programs nats-cli test test-all test-durations test-long test-without-core test-long-without-core test-faults test-growth test-site test-guests test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit upstream docs certs bench bench-release bench-overload bench-disk-space bench-perturbation clean \
 	release client package test-package image test-image docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 EVERYDAY := dev test check test-all build docs
@@ -154,7 +154,10 @@ bench-perturbation: build ## three nodes on slow links and disks; needs root and
 	@node dist/scripts/fetch-nats-server.js
 	./scripts/bench/perturbation.sh $(ARGS)
 
-release: compile ## audit the clean commit, build every file of a release in dist/release, and tag it; takes the ARGS of audit
+upstream: compile ## which files of Spinifex's contract have changed; ARGS='--upstream DIRECTORY' names the clones
+	@node dist/scripts/release/check-upstream.js $(ARGS)
+
+release: compile ## audit the clean commit, build every file of a release in dist/release, and tag it; takes the ARGS of audit and upstream
 	node dist/scripts/release/release.js $(ARGS)
 
 client: compile ## the TypeScript client without the server, as an npm package in dist/client

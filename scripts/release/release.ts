@@ -1,8 +1,9 @@
 // `make release`: audits the checkout's commit, builds every file of a release from it into dist/release, and
 // then tags it. It publishes nothing.
 //
-// Usage: node dist/scripts/release/release.js [--fast] [OPTIONS OF audit.ts]
+// Usage: node dist/scripts/release/release.js [--fast] [--upstream DIRECTORY] [OPTIONS OF audit.ts]
 //   --fast  compresses quickly instead of well; the files are larger, and the commit is tagged all the same
+//   --upstream  see check-upstream.ts; a release fails while upstream has changes that were not reviewed
 //
 // The commit is exported, installed and compiled in a temporary directory, and its own build-files.ts makes the
 // files there. Nothing in the checkout's dist, node_modules or cargo cache can reach the release.
@@ -19,6 +20,7 @@ import { audit, AUDIT_OPTIONS } from './audits.ts';
 import { writeGoModule } from './go-module.ts';
 import { pinnedPrograms } from './inputs.ts';
 import { candidateIn, createTags, exportCommit, type Candidate } from './repository.ts';
+import { requireReviewedUpstream, UPSTREAM_OPTION } from './upstream.ts';
 
 const OUT = 'dist/release';
 
@@ -54,8 +56,11 @@ function toolVersions(): Record<string, string | undefined> {
 }
 
 await runScript('release', (work) => {
-  const { values } = parseArgs({ options: { ...AUDIT_OPTIONS, fast: { type: 'boolean', default: false } } });
+  const { values } = parseArgs({
+    options: { ...AUDIT_OPTIONS, ...UPSTREAM_OPTION, fast: { type: 'boolean', default: false } },
+  });
   const candidate = candidateIn('.');
+  requireReviewedUpstream('.', values.upstream);
   const { version, commit, tags } = candidate;
   const tools = toolVersions();
   const inputs = resolve(values.inputs);
