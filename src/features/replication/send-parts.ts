@@ -119,6 +119,9 @@ async function findCompleted(
   return answer.kind === 'done' && bare(answer.headers.etag) === etag ? answer : undefined;
 }
 
+/** MinIO's default page of 10,000 parts is longer than a response may be. */
+const LISTED_PARTS_MAX = 1000;
+
 /** Resolves with undefined if the destination has no such upload. */
 async function listParts(
   { to }: MultipartVersion,
@@ -128,7 +131,7 @@ async function listParts(
   const sizes = new Map(parts.map(({ number, start, end }) => [number, end - start]));
   const arrived: Arrived = new Map();
   for (let marker = '0'; ;) {
-    const query = { uploadId, 'part-number-marker': marker };
+    const query = { uploadId, 'part-number-marker': marker, 'max-parts': String(LISTED_PARTS_MAX) };
     const answer = await to.send({ method: 'GET', key, query });
     if (answer.kind === 'refused') return undefined;
     const page = parseXml(answer.text, 'ListPartsResult');
