@@ -24,6 +24,23 @@ export interface KeyScope {
 const UNLIMITED: KeyScope = { buckets: [], read_only: false, replication: false };
 const READ_ACTIONS = ['s3:Get*', 's3:List*'];
 const REPLICA_ACTIONS = ['s3:ReplicateObject', 's3:ReplicateDelete'];
+/** What else the replication of another site sends. None of it removes a version or changes the bucket. */
+const REPLICATOR_ACTIONS = [
+  's3:GetBucketVersioning',
+  's3:ListBucket',
+  's3:GetObject*',
+  's3:PutObject',
+  's3:DeleteObject',
+  's3:AbortMultipartUpload',
+  's3:ListMultipartUploadParts',
+  's3:PutObjectTagging',
+  's3:PutObjectVersionTagging',
+  's3:DeleteObjectVersionTagging',
+  's3:PutObjectVersionAcl',
+  's3:PutObjectRetention',
+  's3:BypassGovernanceRetention',
+  's3:PutObjectLegalHold',
+];
 const KMS_ACTIONS = ['kms:Decrypt', 'kms:Encrypt', 'kms:GenerateDataKey', 'kms:ReEncrypt*'];
 export const LIST_BUCKETS = { Effect: 'Allow', Action: 's3:ListAllMyBuckets', Resource: '*' };
 const WILDCARD_OR_VARIABLE = /[*?$]/;
@@ -33,6 +50,13 @@ const WILDCARD_OR_VARIABLE = /[*?$]/;
  * without a policy. A custom policy is replaced only by a complete scope, because a default could grant more.
  */
 export function policyWithScope(before: string, change: Partial<KeyScope>): string {
+  const replicated = replicatedBucketsOf(before);
+  const staysReplicator =
+    replicated !== undefined && change.read_only === undefined && change.replication !== false;
+  return staysReplicator ? replicatorPolicy(change.buckets ?? replicated) : changedPolicy(before, change);
+}
+
+function changedPolicy(before: string, change: Partial<KeyScope>): string {
   refuseSnapshotNames(change.buckets ?? []);
   refuseRequestVariables(change.buckets ?? []);
   const kept = before === '' ? UNLIMITED : scopeOf(before);
@@ -47,6 +71,13 @@ export function policyWithScope(before: string, change: Partial<KeyScope>): stri
   // The policy also withholds the admin operations, so a key of all buckets keeps one and shows it as "*".
   const isEverything = buckets.length === 0 && !readOnly;
   return policyOf({ buckets: isEverything ? ['*'] : buckets, read_only: readOnly, replication });
+}
+
+/** The policy of a key that can only replicate into these buckets, or without any into all. */
+export function replicatorPolicy(buckets: readonly string[]): string {
+  refuseSnapshotNames(buckets);
+  refuseRequestVariables(buckets);
+  return replicatorText(buckets.length === 0 ? ['*'] : buckets);
 }
 
 function refuseSnapshotNames(buckets: readonly string[]): void {
@@ -74,7 +105,7 @@ function replicationAfter(kept: KeyScope | undefined, change: Partial<KeyScope>,
 /** Parses the policy that an operator gave a key or a role. A custom policy has AWS's meaning. */
 export function parseKeyPolicy(text: string): Policy {
   const policy = parseIdentityPolicy(text);
-  const buckets = scopeOf(text)?.buckets ?? [];
+  const buckets = scopeOf(text)?.buckets ?? replicatedBucketsOf(text) ?? [];
   if (!buckets.some((bucket) => WILDCARD_OR_VARIABLE.test(bucket))) return policy;
   const entries = buckets.flatMap((bucket) =>
     [bucket, `${bucket}/*`].map((resource) =>
@@ -102,11 +133,21 @@ function resourcesOf(statement: unknown): readonly unknown[] {
   return Array.isArray(resources) ? resources : [];
 }
 
-/** The scope that a policy was built from; undefined for a custom policy. */
-export function scopeOf(policy: string): KeyScope | undefined {
-  const buckets = resourcesOf(statementsIn(policy)[0])
+function bucketsIn(policy: string): string[] {
+  return resourcesOf(statementsIn(policy)[0])
     .flatMap((arn, index) => (index % 2 === 0 && typeof arn === 'string' ? arn.slice(S3_ARN.length) : []))
     .filter((bucket) => bucket !== '');
+}
+
+/** Undefined unless `replicatorPolicy` has built the policy. */
+function replicatedBucketsOf(policy: string): readonly string[] | undefined {
+  const buckets = bucketsIn(policy);
+  return replicatorText(buckets) === policy ? buckets : undefined;
+}
+
+/** The scope that a policy was built from; undefined for a custom policy, and for a replicator's. */
+export function scopeOf(policy: string): KeyScope | undefined {
+  const buckets = bucketsIn(policy);
   return [
     { buckets, read_only: true, replication: false },
     { buckets, read_only: false, replication: false },
@@ -116,7 +157,7 @@ export function scopeOf(policy: string): KeyScope | undefined {
 
 /** Whether it is the policy of a key with which another site writes replicas. */
 export function isReplicationScope(policy: string): boolean {
-  return scopeOf(policy)?.replication === true;
+  return scopeOf(policy)?.replication === true || replicatedBucketsOf(policy) !== undefined;
 }
 
 // Stored policies are recognized by their exact text. If this text changes, scopeOf must still accept the old
@@ -126,6 +167,14 @@ function policyOf(scope: KeyScope, listing = scope.buckets.includes('*') ? [LIST
   const access = bucketStatement(scope);
   const replicas = scope.replication ? [{ ...access, Action: REPLICA_ACTIONS }] : [];
   return JSON.stringify({ Version: '2012-10-17', Statement: [access, kms, ...replicas, ...listing] });
+}
+
+/** Like that of `policyOf`, this text must stay recognized. */
+function replicatorText(buckets: readonly string[]): string {
+  const access = bucketStatement({ ...UNLIMITED, buckets: [...buckets] });
+  const kms = { Effect: 'Allow', Action: KMS_ACTIONS, Resource: '*' };
+  const statements = [REPLICATOR_ACTIONS, REPLICA_ACTIONS].map((Action) => ({ ...access, Action }));
+  return JSON.stringify({ Version: '2012-10-17', Statement: [...statements, kms] });
 }
 
 /** What the console of earlier versions stored: it lacks the statement for SSE-KMS. */

@@ -214,8 +214,13 @@ export async function requireReplicaPermission(
     if (identity.policies === undefined)
       return { bucket, isTimeTrusted: isUnrestricted(call, policies, question) };
   }
-  const remedy = isOwn ? 'Use a key from `predastore key add --replication`' : 'Name it in the bucket policy';
+  const remedy = isOwn ? `Use a key from \`${keyCommandFor(request)}\`` : 'Name it in the bucket policy';
   throw deniedBecause(`Writing a replica needs ${action}, which s3:* does not include. ${remedy}.`);
+}
+
+/** An import also creates buckets and writes their settings. */
+function keyCommandFor({ ImportedAs }: { readonly ImportedAs?: string }): string {
+  return `predastore key add ${ImportedAs === undefined ? '' : '--read-write '}--replication`;
 }
 
 function isUnrestricted(

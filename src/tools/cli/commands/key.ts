@@ -1,6 +1,6 @@
 // `predastore key` creates, lists, shows, restricts and revokes S3 access keys at run time.
 
-import { policyWithScope, type KeyScope } from '../../../auth/policy/key-scope.ts';
+import { policyWithScope, replicatorPolicy, type KeyScope } from '../../../auth/policy/key-scope.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
 import { messageOf } from '../../../base/core/errors.ts';
@@ -76,7 +76,7 @@ async function create(calls: NodeCalls, { flags, account, access, label }: Asked
   // First, so that a failure cannot lose the secret.
   const { notes = [], ...endpoint } = (await findPublicEndpoint(access, calls)) ?? { endpoint: undefined };
   const made = await sendLimits(
-    limitsIn(flags),
+    newLimitsIn(flags),
     (limits) => calls.askAny('AdminCreateKey', { ...request, ...limits }),
     () => Promise.resolve(''),
   );
@@ -130,6 +130,9 @@ async function limit(calls: NodeCalls, asked: Asked): Promise<void> {
       'key limit needs at least one of --bucket, --read-only, --read-write, --replication, --policy, --expires',
     );
   const isSameScope = Object.keys(scopeIn(flags)).length === 0;
+  // The reply does not repeat the policy. That of a replicator follows --bucket, but is no scope.
+  const policyOf = ({ policy = '' }: Key, { scope }: Key): string =>
+    isSameScope || scope !== undefined ? policy : policyWithScope(policy, limits);
   const changed = await changeSetting(asked, {
     read: () => find(calls, id),
     write: () =>
@@ -141,8 +144,7 @@ async function limit(calls: NodeCalls, asked: Asked): Promise<void> {
     compare: (before, after) => ({
       subject: `the key ${id}`,
       before: valuesOf(before),
-      // The reply does not repeat the policy.
-      after: valuesOf({ ...after, policy: limits.policy ?? (isSameScope ? (before.policy ?? '') : '') }),
+      after: valuesOf({ ...after, policy: limits.policy ?? policyOf(before, after) }),
       command: ['key', 'limit', id],
       merges: true,
     }),
@@ -173,15 +175,17 @@ async function sendLimits<Reply>(
     if (!refusesUnknownField(error)) throw error;
   }
   const { expires } = limits;
+  const before = await currentPolicy();
   return send({
-    policy: policyFor(await currentPolicy(), limits),
+    policy: typedPolicy(() => policyWithScope(before, limits)),
     ...(expires !== undefined && { expires }),
   });
 }
 
-function policyFor(before: string, change: Partial<KeyScope>): string {
+/** A scope that is refused is a mistake on the command line. */
+function typedPolicy(build: () => string): string {
   try {
-    return policyWithScope(before, change);
+    return build();
   } catch (error) {
     throw isS3Error(error) ? misuse(messageOf(error)) : error;
   }
@@ -199,6 +203,14 @@ async function revoke(calls: NodeCalls, { flags, id, label }: Asked): Promise<vo
   );
   report(flags, ended, [`${id}  ${what}`, ...created, ...keptKeyLines(ended.keys_to_review), ...roles]);
   await warnOfSilentNodes(calls);
+}
+
+/** A new key for replicas gets no other rights, unless --read-write asks for them. */
+function newLimitsIn(flags: Flags): Limits {
+  const limits = limitsIn(flags);
+  const { buckets = [], read_only: readOnly, replication, ...others } = limits;
+  if (replication !== true || readOnly !== undefined) return limits;
+  return { ...others, policy: typedPolicy(() => replicatorPolicy(buckets)) };
 }
 
 function limitsIn(flags: Flags): Limits {

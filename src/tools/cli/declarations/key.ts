@@ -6,7 +6,7 @@ const LIMITS = {
   '--bucket NAME...': "restrict the key to this bucket or pattern; '*' means all",
   '--read-only': 'allow only reads',
   '--read-write': 'the default; with key limit, lets a read-only key write',
-  '--replication': 'the key may write replicas for another site',
+  '--replication': 'the key may write replicas; a new key can do nothing else without --read-write',
   '--no-replication': 'undo --replication',
   '--policy FILE':
     'an IAM policy (a file, or the JSON itself), instead of the five flags above; "none" removes the policy',

@@ -4,7 +4,12 @@ import { describe, expect, test } from '@jest/globals';
 import { authorize } from '../../../../src/auth/authorize.ts';
 import { compileBucketAccess } from '../../../../src/auth/bucket-access.ts';
 import { policyOfGrants } from '../../../../src/auth/configured-policy.ts';
-import { policyWithScope, scopeOf } from '../../../../src/auth/policy/key-scope.ts';
+import {
+  isReplicationScope,
+  policyWithScope,
+  replicatorPolicy,
+  scopeOf,
+} from '../../../../src/auth/policy/key-scope.ts';
 import { policyForPrefix } from '../../../../src/auth/policy/prefix-policy.ts';
 import { withSessionPolicy } from '../../../../src/auth/sessions/role-identity.ts';
 import { snapshotRefusal } from '../../../../src/auth/snapshot-access.ts';
@@ -64,6 +69,21 @@ describe('a bucket pattern', () => {
   test('limits the writing of replicas', () => {
     const policy = policyWithScope('', { buckets: ['*-logs'], replication: true });
     expect(reachOf(identityOfKey({ policy }), PATHS, 's3:ReplicateObject')).toEqual(PATHS.slice(0, 2));
+  });
+
+  test('of a replicator reaches the same buckets, and neither removes a version nor changes a bucket', () => {
+    const policy = policyWithScope(replicatorPolicy(['other']), { buckets: ['*-logs'] });
+    const key = identityOfKey({ policy });
+    expect(reachOf(key, PATHS, 's3:ReplicateObject')).toEqual(PATHS.slice(0, 2));
+    for (const action of [
+      'DeleteObjectVersion',
+      'PutBucketPolicy',
+      'PutBucketVersioning',
+      'PutLifecycleConfiguration',
+    ])
+      expect(reachOf(key, [...PATHS, 'web-logs'], `s3:${action}`)).toEqual([]);
+    expect(isReplicationScope(policy)).toBe(true);
+    expect(() => policyWithScope(policy, { replication: false })).toThrow('may grant more');
   });
 
   test.each([

@@ -43,7 +43,8 @@ const LISTED_BUT_GONE = 'the source lists it, but answers that it does not exist
 const SERVES_OTHER = 'the source serves something else under this key than this cluster does';
 const OBJECTS_ONLY =
   'old versions, times and settings are NOT copied, as with --objects-only, because this key may not set the ' +
-  'time of an object. To copy them, import into an empty bucket with a key from `predastore key add --replication`.';
+  'time of an object. To copy them, import into an empty bucket with a key from ' +
+  '`predastore key add --read-write --replication`.';
 
 export interface ImportParts extends Omit<CopierParts, 'losses'>, SettingsParts, DeletionParts {
   readonly lossParts: LossParts;
