@@ -32,8 +32,8 @@ export const VERSION_LOSS_HEADER = 'x-predastore-version-loss';
 /**
  * `none`: the version is readable, or is absent for another reason than a discard. `lost`: it takes its bytes
  * again. `locked`: it does not, because a lock protects its readable parts. `unavailable`: it does not,
- * because a node or a disk may still have them. `possibly-discarded`: it is absent, and the bucket has had
- * too many discards to say why.
+ * because a node or a disk may still have them, or their KMS key was disabled or removed.
+ * `possibly-discarded`: it is absent, and the bucket has had too many discards to say why.
  */
 export const VERSION_LOSSES = [
   'none',
@@ -47,6 +47,8 @@ export type VersionLoss = (typeof VERSION_LOSSES)[number];
 
 /** The longest list of buckets that a replica carries. */
 export const REPLICA_SOURCES_MAX = 8;
+/** The buckets that the status of replication names for each site. */
+export const NAMED_BUCKETS_MAX = 100;
 
 const DESTINATION = /^arn:aws[a-z-]*:s3:([^:]*)::([A-Za-z0-9][\w.-]*)$/;
 

@@ -56,7 +56,12 @@ export function useImportBench() {
     stored.context.recordProbe = { faultOf: async ({ blobs }) => damage.faults.get(blobs[0].write) };
     const counts = async () => [{ isComplete: damage.faults.size === 0 || !damage.isCounted, buckets: {} }];
     const records = () => ({ get: () => undefined });
-    damage.reports = new LossReports({ objects: stored.context, metadata: { records }, counts });
+    damage.reports = new LossReports({
+      objects: stored.context,
+      metadata: { records },
+      counts,
+      needsUnusableKey: () => false,
+    });
     const bench = new ServiceBench({ objects, multipart, buckets, sessions, losses: damage.reports });
     await fixture.node(1, { operations: operationNames.map((name) => serve(name, bench.table[name])) });
     folder = await mkdtemp(join(tmpdir(), 'import-'));

@@ -18,6 +18,7 @@ import {
   secretProbe,
   type SecretSource,
 } from '../../objects/maintenance/lost/missing-secrets.ts';
+import { UnusableKeys } from '../../objects/maintenance/lost/unusable-keys.ts';
 import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../../objects/object-context.ts';
@@ -90,12 +91,19 @@ export function startLostObjects(plan: LostObjectsPlan, { clock, random, logger 
     tolerated: () => toleratedBy(maintenance),
   });
   const serving = peers.serve(plan.self, () => maintenance.nodeLosses);
+  const unusableKeys = new UnusableKeys({ ...parts, keys: metadata.kmsKeys });
   return {
     count,
-    reports: new LossReports({ objects, metadata, counts: () => peers.collect() }),
+    reports: new LossReports({
+      objects,
+      metadata,
+      counts: async () => (await Promise.all([peers.collect(), unusableKeys.count()])).flat(),
+      needsUnusableKey: (record) => unusableKeys.encrypt(record),
+    }),
     stop: () => {
       serving.unsubscribe();
       count.stop();
+      unusableKeys.stop();
       return search.stop();
     },
     admin: {

@@ -1,6 +1,7 @@
 // The operations with which operators monitor and control replication.
 
 import { operation } from '../declaration.ts';
+import { NAMED_BUCKETS_MAX } from '../replica.ts';
 import { dictionary, flag, integer, list, object, oneOf, text } from '../shape.ts';
 import { REFILLED_VERSIONS_MAX, REPLICATION_LIST_VERSIONS_MAX } from '../../base/core/limits.ts';
 
@@ -37,6 +38,11 @@ const bySite = list(
     confirming: flag(
       'The node is still asking this site for its buckets, or began that before this request. A request that follows at once waits for the same or newer answers.',
     ).optional(),
+    bucket_count: integer(
+      COUNT,
+      'The source buckets with an enabled rule that may use this site. If it is 0, empty counts confirm nothing.',
+    ).optional(),
+    buckets: list(NAMED_BUCKETS_MAX, text(255), 'The names of the first of these buckets.').optional(),
   }),
   'The counts for each site.',
 );

@@ -32,7 +32,7 @@ import { markerCause } from '../../objects/removal.ts';
 import { replicationRules } from '../../objects/replication-rules.ts';
 import { isSiteResponse } from './copy-failure.ts';
 import { ownerHeadersOf, digestsOf, headersOf, replicaHeadersOf, versionHeadersOf } from './copy-headers.ts';
-import { cameFrom, NO_BUCKET, NOT_VERSIONED } from './destination.ts';
+import { cameFrom, IS_SOURCE, NO_BUCKET, NOT_VERSIONED } from './destination.ts';
 import {
   hasCopy,
   isNullVersionThere,
@@ -104,6 +104,9 @@ export async function copyVersion(
   if (version === undefined) return SKIPPED;
   // The version was read from the view, so its hold exists. The bucket's settings may be older than that.
   await parts.holds?.wait({ bucket: version.bucket.name, keys: [version.key] });
+  // The bucket has every version of its own, so asking it for the copy would confirm one.
+  if (version.destination.refusal === IS_SOURCE && version.pendingWork !== undefined)
+    return fail(parts, version, IS_SOURCE);
   const ending = await endWithoutTransfer(parts, version).catch((error: unknown) =>
     failAfterLastTry(parts, version, error),
   );
@@ -167,7 +170,7 @@ async function withholdRepair(
   parts.onTransfer?.();
   throw new PredastoreError(
     'shards-unavailable',
-    `its copy waits for a node or a disk of ${remote.siteName}`,
+    `its copy waits for a node, a disk or a KMS key of ${remote.siteName}`,
   );
 }
 

@@ -82,6 +82,11 @@ export class DestinationWatch {
     return confirmation;
   }
 
+  /** The names of the source buckets whose destinations `confirm` asks for. */
+  bucketsAt(site: string): readonly string[] {
+    return [...new Set([...this.#targetsAt(site)].map(({ bucket }) => bucket.name))];
+  }
+
   isConfirming(site: RemoteSite): boolean {
     return this.#confirmations.has(site);
   }
@@ -202,5 +207,5 @@ function lossesText(site: string, { to }: Target, { losses }: Destination, isChe
   if (losses === LOSSES_UNKNOWN)
     return `${site} does not know yet whether it can read the bucket ${to}; see "predastore status" there`;
   const remedy = isChecked ? '' : ', and run "predastore replication verify" here';
-  return `${site} cannot read some versions of the bucket ${to}; see "predastore lost list" there${remedy}`;
+  return `${site} cannot read some versions of the bucket ${to}; see "predastore lost list" and "predastore kms list" there${remedy}`;
 }

@@ -29,6 +29,7 @@ const CACHED_BUCKETS_MAX = 10_000;
 
 export const NO_BUCKET: SiteRefusal = { kind: 'refused', status: 404, reason: 'NoSuchBucket' };
 export const NOT_VERSIONED: SiteRefusal = { kind: 'refused', status: 409, reason: 'DestinationNotVersioned' };
+export const IS_SOURCE: SiteRefusal = { kind: 'refused', status: 409, reason: 'DestinationIsSourceBucket' };
 
 export interface Destination {
   /**
@@ -112,7 +113,7 @@ export class Destinations {
   async #request(target: Target): Promise<Destination> {
     const { site, onDescribed } = this.#parts;
     const answer = await askBucket(site, target);
-    const destination = predastoreIn(answer) ?? (await this.#otherStore(target.to, answer));
+    const destination = predastoreIn(answer, target) ?? (await this.#otherStore(target.to, answer));
     await onDescribed(target, destination);
     return destination;
   }
@@ -157,16 +158,17 @@ export async function describePredastore(
   site: DestinationsParts['site'],
   target: Target,
 ): Promise<Destination | undefined> {
-  return predastoreIn(await askBucket(site, target));
+  return predastoreIn(await askBucket(site, target), target);
 }
 
 /** Undefined for another store. */
-function predastoreIn(answer: SiteAnswer): Destination | undefined {
+function predastoreIn(answer: SiteAnswer, { bucket }: Target): Destination | undefined {
   const { [BUCKET_ID_HEADER]: id, [BUCKET_CREATED_HEADER]: created, server } = answer.headers ?? {};
   const isIdentified = typeof id === 'string' && typeof created === 'string';
   if (!isIdentified && server !== 'Predastore') return undefined;
   // It may be an earlier release without versioning, which would store a replica over a client's object.
   if (answer.kind === 'refused') return { store: 'predastore', refusal: answer };
+  if (id === bucket.id) return { store: 'predastore', refusal: IS_SOURCE };
   const refusal = answer.text.includes('<Status>Enabled</Status>') ? {} : { refusal: NOT_VERSIONED };
   if (!isIdentified) return { store: 'earlier-predastore', ...refusal };
   return {

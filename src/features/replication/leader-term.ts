@@ -151,6 +151,11 @@ export class LeaderTerm {
     return this.#destinations.confirm(site);
   }
 
+  /** The names of the buckets with an enabled rule that may use the site. */
+  bucketsAt(site: string): readonly string[] {
+    return this.#destinations.bucketsAt(site);
+  }
+
   isConfirming(site: RemoteSite): boolean {
     return this.#destinations.isConfirming(site);
   }

@@ -75,6 +75,8 @@ export function kmsKeyTable(parts: TableParts, admin: Pick<StreamAdmin, 'forget'
     /** Pages of the objects whose secret a recovery may have lost. None if the stream was never restored. */
     recoveredUses: async (): Promise<Iterable<readonly EncryptedRecord[]>> =>
       (await read(SUCCESSION_SUBJECT)) === undefined ? [] : encryptedRecords(view),
+    /** Pages of the objects and versions under any key that clients can list in their buckets. */
+    versionUses: (): Iterable<readonly EncryptedRecord[]> => encryptedRecords(view, false),
     /**
      * Makes the earlier records of a key unreadable for clients of NATS. The files keep them
      * (space/key-erasure.ts).

@@ -60,13 +60,13 @@ export interface EncryptedRecord extends Pick<ObjectProperties, 'customerKey'> {
 }
 
 /** Yields the objects and versions that have bytes under any KMS key. Pages may be empty. */
-export function* encryptedRecords(view: View): Generator<readonly EncryptedRecord[]> {
+export function* encryptedRecords(view: View, withSnapshots = true): Generator<readonly EncryptedRecord[]> {
   for (let next: Place | undefined = placeOf(''); next !== undefined;) {
     const place: Place = next;
     const page: EncryptedRecord[] = [];
     next = view.read((tables) =>
       scanTurn(tables, ':key/', place, (table, record, rowKey) => {
-        if (table === 'uploads') return;
+        if (table === 'uploads' || (table === 'retained' && !withSnapshots)) return;
         const { kms, customerKey, size } = decodeSummary(record);
         const name = parseSubject(subjectOfRow(table, rowKey, record));
         if (kms === undefined || size === 0 || !('key' in name)) return;

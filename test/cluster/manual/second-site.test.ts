@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { S3 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { documentedCommands } from '../../support/documented-commands.ts';
+import { callsOf, putParts } from '../../support/import-sources.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
 import { commandsOn, runProcedureOn } from '../../support/procedures/runner.ts';
 import { followRemedy } from '../../support/remedies.ts';
@@ -84,6 +85,50 @@ test('a failback brings the objects, deletions, locks and tags of the failover',
     { run, write: failOver, verify },
     { name: 'Fail back', steps: () => [() => edge.start(), ...commandsOn(centre, wait)] },
   );
+});
+
+test('a replica is not caught up while its KMS key is unusable', async () => {
+  await centre.json('kms', 'add', '--alias', 'replicas');
+  const [rule] = JSON.parse(RULE).Rules;
+  rule.Destination.EncryptionConfiguration = { ReplicaKmsKeyID: 'alias/replicas' };
+  rule.SourceSelectionCriteria.SseKmsEncryptedObjects = { Status: 'Enabled' };
+  await s3At(edge).putBucketReplication({ Bucket, ReplicationConfiguration: { Role: '', Rules: [rule] } });
+  const object = { Bucket, Key: 'encrypted' };
+  await s3At(edge).putObject({ ...object, Body: 'text', ServerSideEncryption: 'aws:kms' });
+  await untilCaughtUp(edge);
+
+  await centre.json('kms', 'disable', 'alias/replicas');
+  expect(await isCaughtUp(edge)).toBe(false);
+  await until(async () => (await edge.json('replication', 'list')).versions.length > 0, WAIT_MS);
+  const { versions } = await edge.json('replication', 'list');
+  expect(versions).toMatchObject([{ key: object.Key, state: 'pending' }]);
+  await centre.json('kms', 'enable', 'alias/replicas');
+  await untilCaughtUp(edge);
+});
+
+test('the key of a site carries parts and changes of locks and tags', async () => {
+  const s3 = s3At(edge);
+  const object = { Bucket, Key: 'large' };
+  const retainFor = (days) => ({
+    ...object,
+    Retention: { Mode: 'GOVERNANCE', RetainUntilDate: new Date(Date.UTC(2100, 0, days)) },
+    BypassGovernanceRetention: true,
+  });
+  await putParts(callsOf(s3), object, [5 * 1024 * 1024, 1]);
+  for (const [days, Status] of [
+    [2, 'ON'],
+    [1, 'OFF'],
+  ]) {
+    await s3.putObjectRetention(retainFor(days));
+    await s3.putObjectLegalHold({ ...object, LegalHold: { Status } });
+    await s3.putObjectTagging({ ...object, Tagging: { TagSet: [{ Key: 'hold', Value: Status }] } });
+    await untilCaughtUp(edge);
+    expect(await s3At(centre).headObject(object)).toMatchObject({
+      ObjectLockRetainUntilDate: retainFor(days).Retention.RetainUntilDate,
+      ObjectLockLegalHoldStatus: Status,
+      TagCount: 1,
+    });
+  }
 });
 
 test('expiry waits for a version that the other site lacks, and then stays at its own site', async () => {

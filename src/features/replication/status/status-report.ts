@@ -8,6 +8,7 @@
 //   4. A site has 0 waiting keys only if its store has just confirmed that it has the same buckets.
 
 import type { ReplyOf } from '../../../contracts/operations.ts';
+import { NAMED_BUCKETS_MAX } from '../../../contracts/replica.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import type { MetadataStore } from '../../../metadata/metadata-store.ts';
 import { settledWithin } from '../../../base/platform/clock.ts';
@@ -27,6 +28,7 @@ const NO_ANSWER_YET = 'the site has not confirmed its buckets yet';
 
 type Reply = ReplyOf<'AdminReplication'>;
 type Summary = NonNullable<Reply['last_report']>;
+type SiteSummary = Summary['by_site'][number];
 
 export interface StatusReportParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly buckets: Pick<MetadataStore['buckets'], 'list'>;
@@ -103,6 +105,7 @@ export class StatusReport {
     const sites = await this.#parts.sites.refresh();
     const isCounted = await term.catchUp();
     const joined = sites.filter((site) => term.isConfirming(site)).map(({ config }) => config.name);
+    const asked = new Map(sites.map(({ config: { name } }) => [name, new Set(term.bucketsAt(name))]));
     const unconfirmed = await this.#confirm(term, sites);
     // A verification that ends after the count may have found failures.
     await term.refresh();
@@ -118,6 +121,8 @@ export class StatusReport {
       problem: (unconfirmed.get(site) ?? term.problemOf(site) ?? '').slice(0, PROBLEM_LENGTH_MAX),
       verifying: verifying && (!verified.includes(site) || term.isVerifyingAt(site)),
       confirming: unconfirmed.has(site) ? unconfirmed.get(site) === NO_ANSWER_YET : joined.includes(site),
+      // A rule that was added or removed meanwhile was not both confirmed and counted.
+      ...bucketFieldsOf(term.bucketsAt(site).filter((name) => asked.get(site)?.has(name))),
     }));
     const problem = summary.by_site.find((site) => site.problem !== '')?.problem ?? '';
     return { state: stateOf(term), ...summary, exact, verifying, problem };
@@ -178,6 +183,10 @@ export class StatusReport {
 
 const ONE_KEY: Counts = { ...noCounts(), pendingKeys: 1 };
 
+function bucketFieldsOf(names: readonly string[]): Pick<SiteSummary, 'buckets' | 'bucket_count'> {
+  return { buckets: names.slice(0, NAMED_BUCKETS_MAX), bucket_count: names.length };
+}
+
 function stateOf({ isPaused }: LeaderTerm): 'paused' | 'copying' {
   return isPaused ? 'paused' : 'copying';
 }
@@ -185,7 +194,7 @@ function stateOf({ isPaused }: LeaderTerm): 'paused' | 'copying' {
 function summaryOf(
   sites: SiteCounts,
   isFinal: boolean,
-  activityOf: (site: string) => Pick<Summary['by_site'][number], 'problem' | 'verifying' | 'confirming'>,
+  activityOf: (site: string) => Omit<SiteSummary, 'site' | keyof Summary>,
 ): Summary {
   const total = fieldsOf(totalOf(sites.values()));
   const bySite = [...sites].map(([site, counts]) => ({

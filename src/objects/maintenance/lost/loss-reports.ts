@@ -3,6 +3,7 @@
 
 import { hash } from 'node:crypto';
 import { NULL_VERSION } from '../../../base/core/ids.ts';
+import type { ObjectRecord } from '../../../contracts/records.ts';
 import { CURRENT_VERSION, LOSSES_UNKNOWN, NO_LOSSES, type VersionLoss } from '../../../contracts/replica.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
 import { lossOf } from '../../commit/lost-version.ts';
@@ -25,6 +26,8 @@ export interface LossReportsParts {
   readonly objects: ObjectContext;
   readonly metadata: Pick<MetadataPlane, 'records'>;
   readonly counts: () => Promise<readonly NodeLosses[]>;
+  /** Whether the version needs a KMS key that was disabled or removed. */
+  readonly needsUnusableKey: (record: ObjectRecord) => boolean;
 }
 
 export class LossReports {
@@ -49,13 +52,19 @@ export class LossReports {
     if (versionId === CURRENT_VERSION || versionId === NULL_VERSION) {
       const name = versionId === NULL_VERSION ? versionId : undefined;
       const found = await lookUpVersion(objects, addressOf(object), name);
-      return found === undefined ? 'none' : lossOf(objects, found.record);
+      return found === undefined ? 'none' : this.#lossOf(found.record);
     }
     for (const name of [versionId, NULL_VERSION]) {
       const found = await lookUpVersion(objects, addressOf(object), name);
-      if (found?.record.versionId === versionId) return lossOf(objects, found.record);
+      if (found?.record.versionId === versionId) return this.#lossOf(found.record);
     }
     return discardOf(metadata, object.bucket.id, versionId);
+  }
+
+  async #lossOf(record: ObjectRecord): Promise<VersionLoss> {
+    const { objects, needsUnusableKey } = this.#parts;
+    const loss = await lossOf(objects, record);
+    return loss === 'none' && needsUnusableKey(record) ? 'unavailable' : loss;
   }
 
   lastDiscardOf(bucketId: string): string | undefined {

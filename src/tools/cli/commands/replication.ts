@@ -29,7 +29,8 @@ export function replication(input: Input<typeof REPLICATION>): Promise<number> {
       flags['caught-up'] === true
         ? await confirmedStatus(async () => (await findStatus(calls)).status, flags.site)
         : (await findStatus(calls)).status;
-    report(flags, status, statusLines(status));
+    const verdicts = flags['caught-up'] === true ? verdictLines(status, flags.site) : [];
+    report(flags, status, [...statusLines(status), ...verdicts]);
     return flags['caught-up'] === true ? caughtUpCode(status, flags.site) : code;
   });
 }
@@ -42,9 +43,7 @@ export async function confirmedStatus(request: () => Promise<Status>, site?: str
   const endedBefore = new Set<string>();
   for (let requests = 1; ; requests += 1) {
     const status = await request();
-    const confirming = (status.by_site ?? []).filter(
-      (one) => one.confirming === true && (site ?? one.site) === one.site,
-    );
+    const confirming = sitesIn(status, site).filter((one) => one.confirming === true);
     const ended = confirming.filter((one) => one.waiting_keys === 0).map((one) => one.site);
     const isFinal =
       ended.length < confirming.length
@@ -171,9 +170,31 @@ type Counts = Pick<
 
 /**
  * Whether every version that matches a rule is known to be at its destination, at one site or at all. A
- * marker that a lifecycle rule may have written is listed, but never counts as missing.
+ * marker that a lifecycle rule may have written is listed, but never counts as missing. Without any rule
+ * nothing is known to be there.
  */
 export function isCaughtUp(status: Status, site?: string): boolean {
+  return lacksNothing(status, site) && sitesIn(status, site).some(({ bucket_count: count }) => count !== 0);
+}
+
+function sitesIn({ by_site: all = [] }: Status, site: string | undefined): NonNullable<Status['by_site']> {
+  return all.filter((one) => (site ?? one.site) === one.site);
+}
+
+/** What `--caught-up` has confirmed, and the sites about which it says nothing. */
+export function verdictLines(status: Status, site: string | undefined): readonly string[] {
+  return sitesIn(status, site)
+    .filter((one) => lacksNothing(status, one.site))
+    .map(({ site: name, buckets = [], bucket_count: count }) => {
+      if (count === 0) return `${name}: NOT caught up, because no enabled rule names this site`;
+      if (count === undefined)
+        return `${name}: the replicating node is too old to name the confirmed buckets`;
+      const more = count > buckets.length ? ` and ${count - buckets.length} more` : '';
+      return `${name}: caught up with ${counted(count, 'bucket')}: ${buckets.join(' ')}${more}`;
+    });
+}
+
+function lacksNothing(status: Status, site: string | undefined): boolean {
   const counts = site === undefined ? status : status.by_site?.find((one) => one.site === site);
   if (counts === undefined || status.exact !== true || (counts.verifying ?? status.verifying) === true)
     return false;

@@ -23,7 +23,10 @@ export const REPLICATION = {
   subcommands: {
     status: {
       summary: 'count pending, failed and excluded versions',
-      options: { '--caught-up': 'exit with 1 unless there are none', '--site NAME': 'only this site' },
+      options: {
+        '--caught-up': 'exit with 1 unless there are none and some rule is enabled',
+        '--site NAME': 'only this site',
+      },
       rules: { needs: { site: ['caught-up'] } },
     },
     list: {

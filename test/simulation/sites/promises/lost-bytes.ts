@@ -23,7 +23,12 @@ export class LostBytes {
     this.#metadata = { members: bench.metadata.members, records: () => table };
     bench.context.recordProbe = { faultOf: async (record) => this.faultOf(record) };
     const counts = async () => [{ isComplete: true, buckets: this.#count() }];
-    this.reports = new LossReports({ objects: bench.context, metadata: this.#metadata, counts });
+    this.reports = new LossReports({
+      objects: bench.context,
+      metadata: this.#metadata,
+      counts,
+      needsUnusableKey: () => false,
+    });
   }
 
   faultOf({ blobs }) {

@@ -33,7 +33,7 @@ const PROBLEMS: Readonly<Record<string, string>> = {
   locked:
     'its copy here is partly lost, and a lock protects the rest; give it up with `predastore lost discard`, and run the import again',
   unavailable:
-    'its copy here cannot be read while a node or a disk is down; see `predastore lost list`, and run the import again',
+    'its copy here cannot be read while a node, a disk or its KMS key is unavailable; see `predastore lost list` and `predastore kms list`, and run the import again',
 };
 
 export class BucketLosses {
