@@ -211,6 +211,7 @@ export class NodeServices {
     const { admission } = this.#resources.load;
     const { requests } = this.features.started(startTraffic);
     const plan = { config, layout, self, bus, identities, admission, metadata, requests, ...reports };
+    this.#resources.endpoint.showUnable(true);
     await this.#parts.start(
       'service',
       () => startFencedService(plan, this.#runtime),
@@ -261,7 +262,7 @@ export class NodeServices {
     const plan = { ...this.#settings, self, bus, metadata, identities, layout, ...limits, ...handled };
     const service = await this.#parts.start(
       'service',
-      () => startService(plan, this.#runtime),
+      () => startService({ ...plan, showUnable: this.#resources.endpoint.showUnable }, this.#runtime),
       (started) => started.stop(SERVICE_DRAIN_MS),
     );
     await createInitialBuckets(service.parts, this.#settings, this.#runtime);
