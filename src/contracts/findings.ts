@@ -16,7 +16,7 @@ export const findings = list(
     message: text(FINDING_TEXT_MAX, 'One sentence.'),
     remedy: text(FINDING_TEXT_MAX, 'What to do; empty for a mere description of the layout.'),
   }),
-  'What is wrong, worst first; absent before 0.7.0.',
+  'What is wrong, worst first.',
 );
 
 /** Results of the checks that a node makes on its machine. */

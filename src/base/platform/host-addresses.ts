@@ -29,7 +29,7 @@ export async function resolveHost(host: string): Promise<string> {
 
 /**
  * Where all listeners but those of NATS bind: at `resolveHost`, and before that at the first address of the
- * system if that is another one. Releases up to 0.8.0 listen only there, and connect to shards only there.
+ * system if that is another one. Programs that try only the first address connect there.
  */
 export async function listeningAddresses(host: string): Promise<readonly [string, ...string[]]> {
   const [[first], chosen] = await Promise.all([resolveAll(host), resolveHost(host)]);

@@ -35,7 +35,7 @@ export function installedRelease(): Release {
   return commit === '' ? { version } : { version, commit };
 }
 
-/** Also for the status of a node. The three releases before 0.4.0 all report 0.1.0 and no commit. */
+/** Also for the status of a node.  */
 export function releaseText({ version = 'unknown', commit = 'unknown' }: Partial<Release>): string {
   return `${version} (commit ${commit})`;
 }

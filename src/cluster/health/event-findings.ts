@@ -91,7 +91,7 @@ function hasDropped({ last_drop: at = '', last_drop_reason: reason }: Webhook, n
   return reason !== 'discarded' && nowMs - isoTimeMs(at) <= BACKLOG_AGE_MAX_MS;
 }
 
-/** Drops also raise `events-lost`, but alerts from release 0.8.0 know only these codes. */
+/** Drops also raise `events-lost`, but existing alerts may know only these codes. */
 function webhookFindingOf(webhook: Webhook, drops: boolean, nowMs: number): Detection | false {
   const { name, backlog, dropped, failure, held, oldest_event: oldest = '' } = webhook;
   const counts = `with ${counted(backlog, 'event')} waiting and ${dropped} dropped`;

@@ -24,7 +24,7 @@ const METADATA_REMEDIES: Readonly<Record<string, string>> = {
   stream: `${TRUNCATE}, or raise the size limit of the stream. ${IF_LOST}`,
 };
 const ADD_DISK = 'For more room, add a disk with "predastore disk add PATH --node ID".';
-/** For the nodes of releases up to 0.6.0, which do not report their watermark. */
+/** For a disk whose status has no watermark. */
 const FREE_FRACTION_MIN = 0.15;
 
 const finding = declareFindings({

@@ -168,11 +168,9 @@ function certificateFinding({ id, status }: NodeObservation, nowMs: number): Det
   return finding(leftMs > 0 ? 'certificate-expiring' : 'certificate-expired', [id], text);
 }
 
-/** Nodes of releases up to 0.6.0 name the damage only in their readiness check. */
-function viewFinding({ id, status, caveat = '' }: NodeObservation): Detection | false {
+function viewFinding({ id, status }: NodeObservation): Detection | false {
   const text = `The metadata view of node ${id} is corrupt, or differs from that of another node.`;
-  const isDamaged = status?.view_damaged ?? caveat.includes('view is corrupt');
-  return isDamaged && finding('view-damaged', [id], text);
+  return status?.view_damaged === true && finding('view-damaged', [id], text);
 }
 
 function upgradeFindings(statuses: readonly Status[]): readonly Detection[] {

@@ -78,7 +78,7 @@ export async function withWork(observed: Observations, ask: AskNode, clock: Cloc
   const withOwnWork = async (node: NodeObservation): Promise<NodeObservation> => {
     const { id, status } = node;
     if (status?.ready !== true) return node;
-    // The status of releases up to 0.6.0 lacks replication.
+    // The status lacks replication unless the node has a recent summary.
     const [work = 'silent', replication] = await Promise.all([
       inTime(id, 'AdminMaintenance'),
       status.replication ?? inTime(id, 'AdminReplication'),

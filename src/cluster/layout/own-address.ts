@@ -62,7 +62,7 @@ export function watchOwnAddress(
 }
 
 /**
- * The node of a file from `init` or `join`, unless its address is fixed. A file of 0.5.0 does not say whether
+ * The node of a file from `init` or `join`, unless its address is fixed. An early file does not say whether
  * the operator chose its address to exclude another interface, whose subnet may contain that address too.
  */
 function followingNode({ clusterId, nodes: [node, other] }: Config): NodeConfig | undefined {

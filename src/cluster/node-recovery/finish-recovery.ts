@@ -393,7 +393,7 @@ class Recovery {
     this.#isDiscarding = true;
     const others = natsNodes(config).flatMap(({ id }) => (id === self ? [] : id));
     await untilMembersDiscard(others, (id) => askReport(connection, id), clock);
-    // The others have yet to see this decision, and members of release 0.5.0 may not have made theirs.
+    // The others have yet to see this decision.
     if (others.length > 0) await clock.sleep(DISCARD_AFTER_MS / 2);
     throw new StreamDiscarded(reason);
   }

@@ -56,9 +56,9 @@ const offerFields = fields(
     continues: text,
     backupState: historyState,
     diskStates: list(historyState),
-    /** The time of a sync on its metadata disk. Releases up to 0.5.0 do not send it. */
+    /** The time of a sync on its metadata disk. */
     syncMs: count,
-    /** It has decided to give up the stream. Releases up to 0.5.0 do not send it. */
+    /** It has decided to give up the stream. */
     isDiscarding: flag,
   },
 );
@@ -114,7 +114,7 @@ export function serveOffer(
 export async function askReport(connection: BusConnection, id: NodeId): Promise<PeerReport | undefined> {
   const stored = await askPeer(connection, id);
   if (stored === undefined) return undefined;
-  // Release 0.1.0 reports no state. It serves if its view follows the stream.
+  // A node without a rollback check reports no state. It serves if its view follows the stream.
   const { state = 'serving' } = stored;
   if (state !== RECOVERING) return { ...stored, id, state, isFenced: state === 'fenced' };
   const offer = await OFFER.at(id).askIfReachable(connection, '');

@@ -1,7 +1,7 @@
 // Compares this node's wall clock with those of the storage machines, whose nodes answer on
 // `s3.clock.<node id>`. Only nodes may publish on these subjects.
 //
-// The reply to an empty request, and every reply of release 0.5.0, is the wall clock in milliseconds. The
+// The reply to an empty request is the wall clock in milliseconds. The
 // reply to DETAILS adds the proven time, a digit that is 0 unless the clock is steady (cluster-time.ts),
 // the kernel's boot id, and the downtime that a wrong clock has hidden (timeline.ts).
 //
@@ -58,8 +58,7 @@ export function serveClock(
 ): Subscription {
   return CLOCK.at(self).serve(connection, (request) => {
     const [{ provenMs, hiddenMs, isSteady }, nowMs] = [state(), clock.nowMs()];
-    // After a 1, release 0.6.0 takes the proven time for the true one.
-    const steady = Number(isSteady) * (isNear(nowMs - provenMs) ? 1 : 2);
+    const steady = Number(isSteady);
     return request === DETAILS ? `${nowMs} ${provenMs} ${steady} ${bootId} ${hiddenMs}` : String(nowMs);
   });
 }

@@ -2,9 +2,8 @@
 //
 // Invariant: only the answer of a running node counts. A stopped node may have been given another release.
 
-import { CLUSTER_VERSION, VERSION_4, VERSION_5 } from '../../contracts/cluster-version.ts';
+import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
-import { ROLE_KEY_SECONDS } from '../../contracts/roles.ts';
 import { nodeId, type NodeId } from '../../base/core/ids.ts';
 import { nodeList } from '../health/phrases.ts';
 import { predastoreVersion } from '../../base/platform/version.ts';
@@ -24,8 +23,6 @@ export interface UpgradeState {
   /** Undefined if nothing is left to do. */
   readonly nextStep: string | undefined;
 }
-
-const ROLE_KEYS = `Keys that sessions of roles created with release 0.3.0 expire ${ROLE_KEY_SECONDS.default / 86_400} days after you finalize.`;
 
 /** The highest cluster version that a node supports. Earlier releases do not report it. */
 export function supportedVersionOf(status: ReplyOf<'AdminStatus'>): number {
@@ -84,15 +81,8 @@ export function upgradeStateOf(nodes: readonly NodeRelease[]): UpgradeState {
     return { state: 'in-progress', clusterVersion, summary, nextStep: install };
   }
   const summary = `Every node runs ${release}, and the upgrade is not finalized.`;
-  const nextStep = `Run "predastore upgrade finalize" when you want to keep this release. ${wayBack(stored)}`;
+  const nextStep = `Run "predastore upgrade finalize" when you want to keep this release. Until then any node can go back to the previous release.`;
   return { state: 'ready-to-finalize', clusterVersion, summary, nextStep };
-}
-
-function wayBack(storedVersion: number): string {
-  const backTo = (release: string): string =>
-    `Until then any node can go back to release ${release} or a later one.`;
-  if (storedVersion >= VERSION_5) return backTo('0.6.0');
-  return storedVersion >= VERSION_4 ? backTo('0.4.0') : `${backTo('0.3.0')} ${ROLE_KEYS}`;
 }
 
 /** Why the upgrade cannot be finalized, with the remedy; undefined if it can, or if it is finalized. */

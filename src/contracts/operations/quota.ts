@@ -46,7 +46,7 @@ export const adminUsage = operation('AdminUsage', {
       object({
         bucket: bucketName,
         account: accountId,
-        created: text(64, 'When the bucket was created, ISO 8601. Absent up to release 0.5.0.').optional(),
+        created: text(64, 'When the bucket was created, ISO 8601. ').optional(),
         objects: integer(COUNT, 'Current objects.'),
         bytes: integer(COUNT, 'Current object bytes.'),
         versions: integer(COUNT, 'Noncurrent versions.'),

@@ -38,7 +38,7 @@ export const adminRecovery = operation('AdminRecovery', {
   request: {
     action: oneOf(
       ['deletions', 'expiring', 'node', 'uploads', 'complete', 'abort', 'resume', 'accept'],
-      '`deletions` reports what the restored rules would delete, `expiring` every recovered version that they will delete or hide, `node` what only the answering node knows, and `uploads` the reopened uploads. `complete` and `abort` end one of those. `resume` allows re-encoding. Before cluster version 5, send it and `accept` to every node. Absent: only the state.',
+      '`deletions` reports what the restored rules would delete, `expiring` every recovered version that they will delete or hide, `node` what only the answering node knows, and `uploads` the reopened uploads. `complete` and `abort` end one of those. `resume` allows re-encoding.  Absent: only the state.',
     ).optional(),
     upload: object(upload, 'The upload to end, or after which `uploads` continues.').optional(),
     after: object(cursor, 'For `expiring`: the `next` of the last reply.').optional(),
@@ -80,7 +80,7 @@ export const adminRecovery = operation('AdminRecovery', {
         size: counter('The bytes of all parts.'),
         locked: flag('The object would have a retention or a legal hold.'),
         obstacle: text(1024, 'Why `complete` needs `force`.').optional(),
-        last_part: text(64, 'The date of its newest part. Releases up to 0.8.0 omit it.').optional(),
+        last_part: text(64, 'The date of its newest part. ').optional(),
         left_open: oneOf(
           ['idle', 'replica'],
           'Why it is not taken for a lost object. Such an upload does not block `accept`.',

@@ -15,8 +15,8 @@
 //   5. A commit has the events that its bucket's configuration asked for at that point of the stream.
 //
 // Truncation waits for the publisher only up to a limit (metadata/space/stream-truncation.ts). One loss is
-// not counted: while a node of a release before 0.3.0 is a member, the stream keeps only the last overwrites
-// of a key (metadata/space/complete-history.ts).
+// not counted: while the stream has a history limit, it keeps only the last overwrites of a key
+// (metadata/space/complete-history.ts).
 
 import { createHash } from 'node:crypto';
 import { decodeCaller } from '../../contracts/event-caller.ts';

@@ -74,7 +74,7 @@ async function reportedFindings(parts: Parts): Promise<readonly Finding[]> {
       later.overwritten,
     ),
     ...findingOf('unreferenced', copied.leftOut, later.leftOut),
-    // A rebuild by a release up to 0.8.0 has disabled them itself.
+    // A rebuild by a release before 0.9.0 has disabled them itself.
     ...findingOf('disabled-keys', copied.keptKeys),
   ];
 }

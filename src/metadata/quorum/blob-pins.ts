@@ -2,7 +2,7 @@
 //
 // A read pins its blobs in the memory of its own node, which sends no message. Before a node deletes shards,
 // it asks every member which of them are pinned. The answer needs no view, so a node whose view lags or is
-// being replaced keeps its reads too. Nodes up to 0.8.0 neither ask nor answer.
+// being replaced keeps its reads too.
 //
 // Invariants:
 //   1. A pin ends with its read or its process, after PIN_IDLE_MS without progress, or after PIN_LIFETIME_MS.

@@ -19,7 +19,7 @@ const storedFields = fields(
     /** Corruption was found in its view, so no other node can fetch that view. */
     isDamaged: flag,
   },
-  // Release 0.3.0 sends none of these.
+  // A release before 0.9.0 may lack any of these, and its answer must be understood to refuse it.
   {
     /** When the stream stored the change `applied`. */
     appliedMs: count,
@@ -29,9 +29,9 @@ const storedFields = fields(
     isOriginal: flag,
     /** The stream that its stream was restored from. */
     continues: text,
-    /** How long the process has had its view open. Releases up to 0.5.0 do not send it. */
+    /** How long the process has had its view open.  */
     openForMs: count,
-    /** `predastore recover` has prepared this start. Releases up to 0.8.0 send neither of these two. */
+    /** `predastore recover` has prepared this start.  */
     isRecovered: flag,
     /** It restores the stream in this start, and so marks the recovery itself. */
     isRestoring: flag,

@@ -95,7 +95,7 @@ export function mayBeOutdated(
   return isCopy && !isServed && !answers.some(({ isOriginal }) => isOriginal === true);
 }
 
-/** Release 0.3.0 reports no state, and serves without this check. */
+/** A node that reports no state serves without this check. */
 function isServing({ state = 'serving' }: StoredData): boolean {
   return state === 'serving';
 }

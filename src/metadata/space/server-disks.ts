@@ -16,7 +16,6 @@ import { metadataRoomOf } from '../../base/platform/space-account.ts';
 import type { CapacityReading } from '../log/metadata-capacity.ts';
 
 const size: Check<number> = is((value) => typeof value === 'number');
-/** Releases up to 0.5.0 do not send `totalBytes`, and those up to 0.7.0 do not send `memoryBytes`. */
 const DISK_USAGE = new PeerNotice(
   's3.room',
   json(fields({ usedBytes: size, limitBytes: size }, { totalBytes: size, memoryBytes: size })),

@@ -107,8 +107,7 @@ export class PeerEndpoint<Request, Reply> {
 
   /**
    * Asks one member of the queue group, and resolves with the first reply. NATS may choose a silent member
-   * every time, so the first repetition also goes to all members. The later ones serve the nodes of releases
-   * up to 0.8.0, which listen only in the group.
+   * every time, so the first repetition also goes to all members.
    */
   askQueue(connection: Asking, clock: Clock, request: Request): Promise<Reply> {
     let tries = 0;

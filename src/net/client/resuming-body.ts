@@ -201,7 +201,7 @@ class Download {
   }
 
   async #verifyStream(body: ReplyBody, { from, to, digest, interruption }: ReadStream): Promise<void> {
-    // A node of release 0.8.0 may have continued the download, and sends no CRC32C.
+    // Without a CRC32C from the end of the stream, only a second read can verify the bytes.
     if (interruption !== undefined || body.claims === undefined) {
       requireDigest(digest, await this.#crcOfSecondRead(from, to, interruption));
       return;

@@ -204,14 +204,7 @@ class UploadInParts {
       PutObjectParameters: JSON.stringify(this.#given),
       PutObjectSHA256: this.#sha256.digest('base64'),
     };
-    return send({ ...completion, parameters: { ...completion.parameters, ...put } }).catch(
-      (error: unknown) => {
-        // A node of release 0.8.0 refuses a repetition instead of answering it.
-        const { message, outcomeUnknown } = s3ErrorOf(error);
-        if (outcomeUnknown || !message.startsWith('unknown field PutObject')) throw error;
-        return send(completion);
-      },
-    );
+    return send({ ...completion, parameters: { ...completion.parameters, ...put } });
   }
 
   /** Resolves with false if the upload may remain. */

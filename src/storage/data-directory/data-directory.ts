@@ -3,7 +3,7 @@
 // Invariants:
 //   1. Only one process uses a data directory. A second one is rejected while the first is running.
 //      The owner holds a lock (`lockUnused`), which other containers see too. It also records its process,
-//      which is all that a release up to 0.8.0 and a file system without locks have.
+//      which is all that a file system without locks has.
 //   2. The directory is created with mode 0700, and one that belongs to another user is rejected.
 
 import { readdirSync } from 'node:fs';

@@ -24,10 +24,7 @@ export function positionIn(token: string | undefined, identity: string): string 
   );
 }
 
-/**
- * A restore's position, with what the pages of a dry run would have added to the usage. Release 0.5.0 takes
- * the whole text for a key, which sorts right after `key`.
- */
+/** A restore's position, with what the pages of a dry run would have added to the usage. */
 export function withGrowth(key: string, { bytes, objects, markersAndUploads }: Charge): string {
   return `${key}${GROWTH_MARK}${bytes} ${objects} ${markersAndUploads}`;
 }

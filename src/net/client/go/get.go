@@ -33,7 +33,7 @@ const (
 	VerifiedByETag Verification = "etag"
 	// VerifiedByTransfer uses the node's CRC32C of the bytes that it has read and authenticated.
 	VerifiedByTransfer Verification = "transfer"
-	// NotVerified checks only the length. It replaces VerifiedByTransfer with nodes up to release 0.8.0.
+	// NotVerified checks only the length. 
 	NotVerified Verification = "none"
 )
 

@@ -4,7 +4,7 @@
 // every key.
 
 import { operations, type OperationName, type ReplyOf } from '../../../contracts/operations.ts';
-import { deniedBecause, invalidArgument, isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, invalidArgument } from '../../../contracts/s3-errors.ts';
 import { present } from '../../../base/core/assert.ts';
 import { isLaterVersion, isVersionId } from '../../../base/core/ids.ts';
 import { writeMembers, type Spelling } from '../document-codec.ts';
@@ -87,7 +87,7 @@ export async function listObjectsV2(request: GatewayRequest): Promise<GatewayRep
     return { ...pageOf('ListObjectsV2', page), headers: MAP_HEAD_CONFIRMATION };
   }
   if (fields.IncludeMetadata === true) refuseVersionTwoUrl(request);
-  const { result } = await request.call('ListObjectsV2', fields).catch(retryableIfOutdated);
+  const { result } = await request.call('ListObjectsV2', fields);
   const echo = { ContinuationToken: query.get('continuation-token'), StartAfter: query.get('start-after') };
   return pageOf('ListObjectsV2', { ...result, ...given({ ...echo, EncodingType: fields.EncodingType }) });
 }
@@ -102,7 +102,7 @@ export async function listObjectVersions(request: GatewayRequest): Promise<Gatew
     throw invalidArgument('A version-id marker cannot be empty.', 'version-id-marker', '');
   const fields = readFields(request, 'ListObjectVersions');
   if (fields.IncludeMetadata === true) refuseVersionTwoUrl(request);
-  const { result } = await request.call('ListObjectVersions', fields).catch(retryableIfOutdated);
+  const { result } = await request.call('ListObjectVersions', fields);
   const { Versions, DeleteMarkers, ...page } = result;
   const spell = fields.EncodingType === 'url' ? encodeNames : undefined;
   const entries = { Versions: Versions ?? [], DeleteMarkers: DeleteMarkers ?? [] };
@@ -118,13 +118,6 @@ export async function listObjectVersions(request: GatewayRequest): Promise<Gatew
 function refuseVersionTwoUrl({ authentication }: GatewayRequest): void {
   if (authentication.kind === 'signed' && authentication.version === 2 && authentication.presigned)
     throw deniedBecause('A presigned URL for a listing with metadata needs Signature Version 4.');
-}
-
-/** A gateway without storage can reach a node of an earlier release. A retry may reach another one. */
-function retryableIfOutdated(error: unknown): never {
-  if (!isS3Error(error) || !error.message.includes('unknown field IncludeMetadata')) throw error;
-  const words = 'The node that answered cannot list metadata until it is upgraded. Try again.';
-  throw new S3Error('ServiceUnavailable', words, {}, error);
 }
 
 const VERSION = { tags: tagsOf('Version'), members: membersOf('Versions') };

@@ -63,7 +63,7 @@ function needsPerson(severity: Finding['severity']): severity is Problem['state'
   return severity !== 'advice' && severity !== 'info';
 }
 
-/** The checks that run only on request, and those of nodes up to 0.7.0, have no code. */
+/** The checks that run only on request have no code. */
 function machineProblems({ node, result, detail, remedy = '', code, severity }: Row): readonly Problem[] {
   const state = severity ?? (result === 'failed' ? 'critical' : 'info');
   const text = `${node === undefined ? '' : `Node ${node}: `}${detail} ${remedy}`;

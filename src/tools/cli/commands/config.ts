@@ -21,7 +21,7 @@ import {
   settingLines,
 } from './config-text.ts';
 import { defaultNode } from './default-node.ts';
-import { withCalls, type NodeCalls } from './node-calls.ts';
+import { withCalls } from './node-calls.ts';
 
 type Overview = ReplyOf<'AdminSettings'>;
 
@@ -40,7 +40,7 @@ export function config(input: Input<typeof CONFIG>): Promise<number> {
 
 function get(input: Input<typeof CONFIG>, key: string): Promise<number> {
   return withCalls(input, async (calls) => {
-    const all = await fromNodes(calls, calls.askAny('AdminSettings', key === '' ? {} : { key }));
+    const all = await calls.askAny('AdminSettings', key === '' ? {} : { key });
     const isShown = ({ stored, values }: Overview['settings'][number]): boolean =>
       stored !== undefined || values.some(({ source }) => source !== 'default');
     const showsAll = key !== '' || input.flags.all === true;
@@ -57,7 +57,7 @@ function change(input: Input<typeof CONFIG>, request: RequestOf<'AdminChangeSett
   return withCalls(input, async (calls) => {
     const reply = await changeSetting(input, {
       read: async () => (await calls.askAny('AdminSettings', { key: request.key })).settings[0],
-      write: () => fromNodes(calls, calls.askAny('AdminChangeSetting', request)),
+      write: () => calls.askAny('AdminChangeSetting', request),
       compare: (before, { changed, settings: [after] }) =>
         changed ? comparisonOf(before, after?.stored) : undefined,
     });
@@ -88,7 +88,7 @@ async function check(input: Input<typeof CONFIG>): Promise<number> {
   }
   try {
     return await withCalls(input, async (calls) => {
-      const { nodes } = await fromNodes(calls, calls.askAny('AdminSettings', {}));
+      const { nodes } = await calls.askAny('AdminSettings', {});
       report(input.flags, { ...file, nodes }, [...lines, ...checkLines(nodes)]);
       return hasFindings(nodes) ? EXIT.failed : EXIT.ok;
     });
@@ -107,18 +107,4 @@ function localFile({ flags, cluster = variable('config') }: Input<typeof CONFIG>
   if (configDir === undefined && cluster !== undefined) return clusterNamed(cluster).config;
   const node = defaultNode({ configDir, cluster: undefined, environment: process.env });
   return node === undefined ? clusterNamed().config : loadConfig(node.configFile);
-}
-
-/** Nodes of earlier releases do not answer these operations, which would look like an outage. */
-async function fromNodes<Reply>(calls: NodeCalls, request: Promise<Reply>): Promise<Reply> {
-  try {
-    return await request;
-  } catch (error) {
-    if (!isPredastoreError(error) || error.code !== 'peer-unreachable') throw error;
-    const status = await calls.report(undefined, 'AdminStatus');
-    if (status === undefined || status.cluster_version_max !== undefined) throw error;
-    const remedy =
-      'Upgrade every node and run "predastore upgrade finalize", or edit the configuration files';
-    throw new CommandError(EXIT.failed, `the nodes run a release without stored settings. ${remedy}.`, error);
-  }
 }

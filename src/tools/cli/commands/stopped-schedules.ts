@@ -4,7 +4,6 @@
 import { counted } from '../../../base/core/amounts.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import { printMessage } from '../terminal.ts';
-import { refusesUnknownField } from './admin-errors.ts';
 import type { NodeCalls } from './node-calls.ts';
 import { pagesOf } from './tenant-calls.ts';
 
@@ -12,10 +11,9 @@ const NAMED_MAX = 100;
 
 /** This never throws, because the change has succeeded. */
 export async function warnOfStoppedSchedules(calls: Pick<NodeCalls, 'askAny'>): Promise<void> {
-  const warnings = await stoppedSchedules(calls).catch((error: unknown) =>
-    // Releases up to 0.8.0 cannot check.
-    refusesUnknownField(error) ? [] : [`the snapshot schedules could not be checked (${messageOf(error)})`],
-  );
+  const warnings = await stoppedSchedules(calls).catch((error: unknown) => [
+    `the snapshot schedules could not be checked (${messageOf(error)})`,
+  ]);
   for (const warning of warnings) printMessage(`predastore: warning: ${warning}`);
 }
 

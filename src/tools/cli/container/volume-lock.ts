@@ -1,8 +1,7 @@
 // Keeps a second container from setting up or starting a node on a volume that is in use.
 //
-// It also excludes a container of a release up to 0.8.0, which does not lock its data directory. The
-// lock is a Unix socket on the volume: it accepts connections exactly as long as its process lives. It does
-// not reach across machines that share a network file system.
+// The lock is a Unix socket on the volume: it accepts connections exactly as long as its process lives. It
+// does not reach across machines that share a network file system.
 
 import { once } from 'node:events';
 import { openSync } from 'node:fs';

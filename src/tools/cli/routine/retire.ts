@@ -12,11 +12,9 @@ import { systemClock } from '../../../base/platform/clock.ts';
 import type { Health, Membership } from '../../../cluster/health/verdict.ts';
 import { MAY_BE_UNREADABLE } from '../../../cluster/health/shard-outage.ts';
 import { MEMBERS_MIN } from '../../../cluster/members/member-plan.ts';
-import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { NODE } from '../declarations/node.ts';
 import type { Input } from '../input.ts';
 import { CommandError, EXIT, misuse, notFound, reportEvent } from '../command.ts';
-import { refusesUnknownField } from '../commands/admin-errors.ts';
 import type { ClusterAccess } from '../commands/cluster-access.ts';
 import { withCalls, type NodeCalls } from '../commands/node-calls.ts';
 import { askRing, idsIn, untilDrained } from '../commands/ring-calls.ts';
@@ -138,7 +136,10 @@ async function whyNeeded({ calls, id }: Departure): Promise<string | undefined> 
   try {
     let after = '';
     do {
-      const page = await retryDuringOutage(() => lostPageWithout(calls, id, after), OUTAGE);
+      const page = await retryDuringOutage(
+        () => calls.askAny('AdminListLost', { after, without_node: id }),
+        OUTAGE,
+      );
       if (page.objects.some(({ waiting_for: nodes }) => nodes?.includes(id) === true))
         return `Some objects cannot be read without node ${id}.`;
       after = page.next;
@@ -147,20 +148,6 @@ async function whyNeeded({ calls, id }: Departure): Promise<string | undefined> 
   } catch (error) {
     if (!isPredastoreError(error) && !(error instanceof CommandError)) throw error;
     return `The objects could not be checked (${messageOf(error).replace(/\.$/, '')}).`;
-  }
-}
-
-/** A node of an earlier release does not know `without_node`, and asks every node that serves shards. */
-async function lostPageWithout(
-  calls: NodeCalls,
-  id: NodeId,
-  after: string,
-): Promise<ReplyOf<'AdminListLost'>> {
-  try {
-    return await calls.askAny('AdminListLost', { after, without_node: id });
-  } catch (error) {
-    if (!refusesUnknownField(error)) throw error;
-    return calls.askAny('AdminListLost', { after });
   }
 }
 

@@ -36,14 +36,13 @@ export function clusterOverviewOf(health: Health | undefined): ClusterOverview {
   }
   const { state, summary: sentence, caught_up: isCaughtUp } = health;
   const findings = (health.findings ?? []).filter(({ severity }) => severity !== 'info' || !isCaughtUp);
-  // A node of a release up to 0.6.0 has only the reasons.
-  const reasons = health.findings === undefined ? health.reasons : [];
   const worst = findings[0]?.severity ?? 'advice';
-  if (state === 'unavailable' || worst === 'critical') return { tone: 'bad', sentence, reasons, findings };
+  if (state === 'unavailable' || worst === 'critical')
+    return { tone: 'bad', sentence, reasons: [], findings };
   return {
     tone: state === 'healthy' && worst === 'advice' ? 'good' : 'careful',
     sentence,
-    reasons,
+    reasons: [],
     findings,
   };
 }

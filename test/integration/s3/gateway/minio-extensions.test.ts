@@ -204,12 +204,6 @@ describe('a listing with metadata', () => {
     const statusWith = (more) => statusOf(`GET /photos?${kind}&${signed}${more}`, { signer: null });
     expect([await statusWith(''), await statusWith('&metadata=true')]).toEqual([200, 403]);
   });
-
-  test('can be retried if a node of an earlier release answers', async () => {
-    const call = () => Promise.reject(new S3Error('ValidationError', 'unknown field IncludeMetadata'));
-    const gateway = await addGateway({ client: { call } });
-    expect(await statusOf('GET /photos?list-type=2&metadata=true', { gateway })).toBe(503);
-  });
 });
 
 test.each(['cluster', 'cluster/read', 'cluster?distributed=true'])(

@@ -24,7 +24,7 @@ const NOT_CHECKED = {
   accounts: 'buckets that the source lists only for other accounts or keys (--config, --accounts, --bucket)',
   immutable: 'the content of the objects that match --immutable and were here already',
   losses:
-    'whether the objects here can be read, which needs s3:GetBucketVersioning and nodes later than 0.8.0 (run `predastore lost list`)',
+    'whether the objects here can be read, which needs s3:GetBucketVersioning  (run `predastore lost list`)',
   versions: 'old versions, delete markers and bucket settings (--objects-only)',
   tags: 'changed tags of the objects that were here already (--recheck-tags compares them)',
 } as const;

@@ -191,8 +191,7 @@ function reportImport(
   { report }: Application,
 ): void {
   if (user === undefined || reply === undefined) return;
-  // A node of 0.5.0 tells only the outcome.
-  const { name, outcome, turned_off: turnedOff = outcome === 'revoked' ? 'key' : undefined } = reply;
+  const { name, outcome, turned_off: turnedOff } = reply;
   const isActive = user.is_active && (turnedOff === undefined || turnedOff === 'policy');
   report.add(
     {
@@ -217,13 +216,7 @@ async function endAbsent(id: string, user: User, run: Application): Promise<void
 }
 
 async function remove({ account, name }: User, { calls }: Application): Promise<void> {
-  try {
-    await calls.askAny('AdminRemoveUser', { account, name, by_import: true });
-  } catch (error) {
-    // A node of 0.5.0 removes every user in that way.
-    if (!(error instanceof CommandError) || !error.message.includes('unknown field by_import')) throw error;
-    await calls.askAny('AdminRemoveUser', { account, name });
-  }
+  await calls.askAny('AdminRemoveUser', { account, name, by_import: true });
 }
 
 async function deactivate(
