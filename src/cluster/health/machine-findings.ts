@@ -47,7 +47,7 @@ export function isMachineCode(code = ''): code is MachineCode {
   return Object.hasOwn(MACHINE_KINDS, code);
 }
 
-/** Nodes up to 0.7.0 report none, and the codes of later releases are left out. */
+/** The codes of later releases are left out. */
 export function machineFindingsOf({ id, status }: NodeObservation): readonly Detection[] {
   return (status?.machine_findings ?? []).flatMap(({ code, detail, remedy = '' }) =>
     isMachineCode(code) ? finding(code, [id], `Node ${id}: ${detail} ${remedy}`) : [],
