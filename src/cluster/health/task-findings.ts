@@ -129,7 +129,6 @@ export function taskFindingsOf({ id, status, work }: NodeObservation, nowMs: num
   );
 }
 
-/** Releases up to 0.8.0 report neither the period nor whether scrubs are disabled. */
 function scrubFindingOf(
   id: NodeObservation['id'],
   { scrub, disabled = [] }: ReplyOf<'AdminMaintenance'>,
