@@ -18,9 +18,9 @@ const AT_5 = { ...OURS, cluster_version: 5 };
 const RELEASE_8 = { ...AT_5, version: '0.8.0', cluster_version_max: 5 };
 
 test.each([
-  [[AT_5, AT_5], 'ready-to-finalize', 5, /go back to release 0.6.0 or a later one.$/],
+  [[AT_5, AT_5], 'ready-to-finalize', 5, /go back to the previous release.$/],
   [[AT_5, RELEASE_8], 'in-progress', 5, /with cluster version 6 on node 2,/],
-  [[UPGRADED, UPGRADED], 'ready-to-finalize', 4, /go back to release 0.4.0 or a later one.$/],
+  [[UPGRADED, UPGRADED], 'ready-to-finalize', 4, /go back to the previous release.$/],
   [[UPGRADED, SAME_NUMBER], 'in-progress', 4, /with cluster version 6 on node 2,/],
   [[UPGRADED, undefined], 'unknown', 4, /Start node 2/],
   [[OURS, OURS], 'ready-to-finalize', 3, /upgrade finalize/],

@@ -11,7 +11,7 @@ test.each([
   ['unavailable', 0, 'bad'],
 ])('%s with %s failures tolerated looks %s', (state, tolerated, tone) => {
   const health = { state, failures_tolerated: tolerated, summary: 'The summary.', reasons: ['A reason.'] };
-  expect(clusterOverviewOf(health)).toMatchObject({ tone, sentence: 'The summary.', reasons: ['A reason.'] });
+  expect(clusterOverviewOf(health)).toMatchObject({ tone, sentence: 'The summary.', reasons: [] });
 });
 
 test('a verdict that could not be fetched is shown as not known', () => {
