@@ -11,7 +11,12 @@ export const OPERATOR_ACCOUNT = '000000000000';
 export const ADMIN_ACTION = 'predastore:admin';
 
 /** Whether the key may call the admin API under some condition. True if its policy cannot be read. */
-export function mayBeOperatorKey({ account, derived, iam, policy }: AccessKeyRecord): boolean {
+export function mayBeOperatorKey({
+  account,
+  derived,
+  iam,
+  policy,
+}: Pick<AccessKeyRecord, 'account' | 'derived' | 'iam' | 'policy'>): boolean {
   if (account !== OPERATOR_ACCOUNT || derived !== undefined || iam !== undefined) return false;
   if (policy === undefined) return true;
   try {

@@ -379,7 +379,7 @@ function refuseOperatorKey(record: AccessKeyRecord): void {
   if (!mayBeOperatorKey(record)) return;
   throw new S3Error(
     'UnmodifiableEntity',
-    `${record.id} has the admin API, which keys from CreateAccessKey lack. Replace it with predastore key add and key remove.`,
+    `${record.id} has the admin API, which keys from CreateAccessKey lack. Replace it with predastore key add --admin and key remove.`,
   );
 }
 

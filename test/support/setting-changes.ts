@@ -264,7 +264,7 @@ export const SETTERS: readonly Setter[] = [
 /** Lines that are refused if their name is taken, so that they replace nothing. The test begins with them. */
 export const ADDITIONS = [
   'role add partner --bucket photos --trust-account acme',
-  'key add --id $KEY --secret-file secret',
+  'key add --admin --id $KEY --secret-file secret',
   'oidc add $ISSUER --account 000000000000 --audience one',
   'webhook add hook --url $URL --account acme',
   'replication site add backup --endpoint $URL --access-key-id FIRST --secret-file secret --account acme',

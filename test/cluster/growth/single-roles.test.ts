@@ -46,7 +46,7 @@ test('init --no-s3 opens no S3 port, and stores objects over NATS', async () => 
   await writeFile(file, 'over NATS');
   expect(await first.predastore('bucket', 'add', Bucket)).toMatchObject({ code: 0 });
   expect(await first.predastore('put', file, `${Bucket}/old`)).toMatchObject({ code: 0 });
-  key = await first.json('key', 'add');
+  key = await first.json('key', 'add', '--admin');
   await untilStatus(first, ['storage-only']);
 });
 

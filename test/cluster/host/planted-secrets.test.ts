@@ -102,9 +102,9 @@ async function plantInIdentities() {
   plant('encryption key', readFileSync(join(machine.configDir, 'encryption.key')).toString('base64'));
   plant('node key', readFileSync(join(machine.nodeDir, 'node.key'), 'utf8').split('\n')[1]);
   plant('join token', await machine.token());
-  plant('created key', (await machine.json('key', 'add')).secret_access_key);
+  plant('created key', (await machine.json('key', 'add', '--admin')).secret_access_key);
   plant('user', (await machine.json('user', 'add', 'carol', '--bucket', 'carols')).secret_access_key);
-  await machine.json('key', 'add', '--id', 'IMPORTED', '--secret-file', plantFile('imported key'));
+  await machine.json('key', 'add', '--admin', '--id', 'IMPORTED', '--secret-file', plantFile('imported key'));
   await machine.json(
     ...['replication', 'site', 'add', 'far', '--endpoint', urlOf('http', httpPeer), '--account', '*'],
     ...['--access-key-id', 'FAR', '--secret-file', plantFile('site')],

@@ -139,7 +139,7 @@ test('PREDASTORE_JSON=2 prints lists and failures as objects', async () => {
 }, 60_000);
 
 test('a support bundle has every report, and no secret, key or token', async () => {
-  const created = await machine.json('key', 'add');
+  const created = await machine.json('key', 'add', '--admin');
   const token = await machine.token();
   const { secretAccessKey } = machine.access;
   const key = readFileSync(join(machine.configDir, 'encryption.key'));

@@ -250,7 +250,7 @@ test('--update gives a user writes only if it asks for them', async () => {
 });
 
 test('the removal of a key names the keys and users that it created through the admin API', async () => {
-  const creator = await json('key add --name leaked');
+  const creator = await json('key add --admin --name leaked');
   const clients = clientsOf(credentialsOf(creator));
   await adminStatus(clients, 'AdminCreateKey', { account: '000000000000', name: 'planted' });
   await adminStatus(clients, 'AdminAddUser', { name: 'planted', buckets: [Bucket] });
@@ -316,6 +316,9 @@ test('an account is created once, and options and listings use its name', async 
 });
 
 test.each([
+  ['key add', 2, 'this key could manage the whole cluster'],
+  ['key add --policy none', 2, 'this key could manage the whole cluster'],
+  ['key add --admin --account 111122223333', 2, '--admin needs the account 000000000000'],
   ['key add --account acne', 3, 'there is no account "acne". Did you mean acme?'],
   ['account add 123456789012', 2, 'begins with a letter'],
   ['account add acme --id 222222222222', 1, 'has the name acme'],

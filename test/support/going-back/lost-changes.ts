@@ -88,7 +88,7 @@ export const LOST_CHANGES: Readonly<Record<string, Row>> = {
     covers: ['subject k.', 'feature keys'],
     words: /access keys/,
     isRemoval: true,
-    prepare: async (site) => (await site.json('key add')).access_key_id,
+    prepare: async (site) => (await site.json('key add --admin')).access_key_id,
     change: (site, id) => site.run(`key remove ${id}`),
     read: async (site, id) => (await site.run('key list')).includes(id),
   }),

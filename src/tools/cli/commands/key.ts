@@ -1,5 +1,6 @@
 // `predastore key` creates, lists, shows, restricts and revokes S3 access keys at run time.
 
+import { mayBeOperatorKey, OPERATOR_ACCOUNT } from '../../../auth/operator-keys.ts';
 import { policyWithScope, replicatorPolicy, type KeyScope } from '../../../auth/policy/key-scope.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
@@ -66,6 +67,8 @@ async function checkAccount(
 
 async function create(calls: NodeCalls, { flags, account, access, label }: Asked): Promise<void> {
   if (account === undefined) throw misuse('the account is missing: pass --account ACCOUNT');
+  const asked = newLimitsIn(flags);
+  requireAdminChoice(flags, account, asked.policy);
   const { name, id, 'secret-file': secretFile } = flags;
   const request = {
     account,
@@ -76,7 +79,7 @@ async function create(calls: NodeCalls, { flags, account, access, label }: Asked
   // First, so that a failure cannot lose the secret.
   const { notes = [], ...endpoint } = (await findPublicEndpoint(access, calls)) ?? { endpoint: undefined };
   const made = await sendLimits(
-    newLimitsIn(flags),
+    asked,
     (limits) => calls.askAny('AdminCreateKey', { ...request, ...limits }),
     () => Promise.resolve(''),
   );
@@ -90,6 +93,18 @@ async function create(calls: NodeCalls, { flags, account, access, label }: Asked
   if (flags.json !== true && endpoint.endpoint !== undefined)
     printMessage(`The endpoint is ${endpoint.endpoint}.`, ...notes);
   if (made.is_admin === true) printMessage(...ADMIN_WARNING);
+}
+
+/** The key becomes an administrator's if the command says --admin, and only then. */
+function requireAdminChoice(flags: Flags, account: string, policy = ''): void {
+  const hasScope = Object.keys(scopeIn(flags)).length > 0;
+  const wouldBeAdmin = !hasScope && mayBeOperatorKey({ account, ...(policy !== '' && { policy }) });
+  if (wouldBeAdmin === (flags.admin === true)) return;
+  throw misuse(
+    wouldBeAdmin
+      ? "this key could manage the whole cluster. Restrict it, for example with --bucket NAME or --bucket '*', or add --admin."
+      : `--admin needs the account ${OPERATOR_ACCOUNT}, and no policy that withholds predastore:Admin.`,
+  );
 }
 
 async function list(calls: NodeCalls, { flags, label }: Asked): Promise<void> {

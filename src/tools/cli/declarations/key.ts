@@ -29,11 +29,13 @@ const IGNORED_BY_READS = {
   ],
 } as const;
 
+const SCOPE = ['bucket', 'read-only', 'read-write', 'replication', 'no-replication'] as const;
+
 const LIMIT_RULES = {
   excludes: {
     'read-only': ['read-write'],
     replication: ['no-replication'],
-    policy: ['bucket', 'read-only', 'read-write', 'replication', 'no-replication'],
+    policy: SCOPE,
   },
   once: ['policy', 'id'],
 } as const;
@@ -48,10 +50,11 @@ export const KEY = {
       options: {
         '--name TEXT': 'descriptive name',
         ...LIMITS,
+        '--admin': 'the key may manage the cluster, and create keys for every account',
         '--id ID': 'import an existing key, with --secret-file',
         '--secret-file FILE': 'the secret of that key',
       },
-      rules: { ...LIMIT_RULES, mayBeEmpty: ['name'] },
+      rules: { ...LIMIT_RULES, excludes: { ...LIMIT_RULES.excludes, admin: SCOPE }, mayBeEmpty: ['name'] },
     },
     show: { args: 'ID', summary: 'show a key and its policy', rules: IGNORED_BY_READS },
     limit: {
@@ -69,8 +72,8 @@ export const KEY = {
   },
   sharesOptions: true,
   options: { ...OWNER_OPTION, ...JSON_OPTION },
-  details: `For an application, use predastore user add. A key of account 000000000000, the default after init, is an
-administrator's unless --bucket, --read-only or its policy restricts it.
+  details: `For an application, use predastore user add. A key of account 000000000000, the default after init,
+needs --admin unless --bucket, --read-only or its policy restricts it.
 To replace a policy from a file, give --bucket with --read-only or --read-write.
 Changes take effect at once on every node. These commands do not affect keys in the configuration file.`,
 } as const;

@@ -33,7 +33,7 @@ const LINES: Record<string, readonly string[]> = {
   'class set': ['--kind ssd'],
   'clock confirm': ['--yes'],
   'disk set': ['--kind ssd'],
-  'key add': [OWNER],
+  'key add': [OWNER, '--account 000000000000'],
   status: ['', '--wait'],
   'key limit': ['--expires never'],
   'lost list': ['--bucket photos'],

@@ -68,7 +68,7 @@ export const DIFFERENCES = {
     'The policy has a condition on aws:SourceIp. MinIO believed the header X-Forwarded-For, so check which addresses the nodes see behind a proxy.',
   ),
   administration: note(
-    'The admin: actions and others outside S3 are not imported, and no imported user is an administrator. For one, run: predastore key add',
+    'The admin: actions and others outside S3 are not imported, and no imported user is an administrator. For one, run: predastore key add --admin',
   ),
   replication: note(
     'The rights to configure replication and to write replicas are not imported. For a replicating site, run: predastore key add --replication',
