@@ -29,10 +29,16 @@ afterAll(async () => {
 test('the other nodes learn that a node stops without contacting it', async () => {
   await cluster.stop(2);
   await until(async () => (await cluster.log(1)).includes('node is down'));
-  expect((await wire.send({ method: 'PUT', path: '/kept/meanwhile', body })).status).toBe(200);
-}, 60_000);
+  await cluster.restart(2);
+  await until(async () => (await cluster.ask(1, 'AdminHealth')).state === 'healthy', 60_000);
+}, 120_000);
 
 test('a node reports its repair debt while it cannot rebuild the shards', async () => {
+  // The write loses a shard, because it begins before any node has noticed the outage.
+  await cluster.pause(2);
+  const { headers } = await wire.send({ method: 'PUT', path: '/kept/meanwhile', body });
+  expect(headers['x-spx-degraded-write']).toBe('1');
+  await cluster.powerOff(2);
   const bus = await cluster.nodeBus();
   const journal = new StreamClient(bus.control, 'S3_REPAIR');
   await until(async () => (await journal.info(2_000)).info?.state.messages === 1, 30_000).finally(() =>
