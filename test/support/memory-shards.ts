@@ -193,6 +193,9 @@ export class MemoryShards implements ShardClient {
     for (const node of down) if (this.faults.get(node)?.isBack === true) this.faults.delete(node);
   }
 
+  /** The faults are known without a probe. */
+  probe(): void {}
+
   isRedialled(node: NodeId): boolean {
     return this.faults.get(node)?.redialled === true;
   }

@@ -51,6 +51,8 @@ export interface PeerWatchParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly probe: (port: Port) => Promise<ProbeResult>;
   /** Whether the circuit breaker refuses shard transfers to a node. */
   readonly isDown: (node: NodeId) => boolean;
+  /** Its shard port has failed for long. Otherwise a write would lose a shard to find that out. */
+  readonly onUnreachable: (node: NodeId) => void;
   readonly onReturn: (listener: (node: NodeId) => void) => () => void;
 }
 
@@ -190,6 +192,7 @@ export class PeerWatch {
       cause === 'open' ? undefined : { cause, sinceMs: continues ? failure.sinceMs : startedMs };
     watched.probedMs = startedMs;
     if (wasConfirmed === this.#isConfirmed(watched)) return;
+    if (!wasConfirmed && port.service === 'shards') this.#parts.onUnreachable(port.node);
     const fields = { member: port.node, service: port.service, port: portText(port) };
     if (wasConfirmed) this.#parts.logger.info('a port of another node answers again', fields);
     else this.#parts.logger.warn('a port of another node is unreachable', { ...fields, cause });

@@ -55,6 +55,7 @@ export function startPeerWatch(plan: PeerWatchPlan, { clock, random, logger }: R
       // A node that is only slow is reachable, and serves reads.
       return condition === 'down' && fault !== 'slow';
     },
+    onUnreachable: (node) => plan.shards.probe(node),
     onReturn: plan.membership.onReturn,
     clock,
     logger: logger.child({ part: 'health' }),

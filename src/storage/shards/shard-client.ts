@@ -131,6 +131,8 @@ export interface ShardClient {
    * after PEER_RECHECK_MS, and at once if PEER_RECHECKS_MAX callers wait already.
    */
   recheck(nodes: readonly NodeId[]): Promise<void>;
+  /** Finds out in the background whether a node is down, so that no request has to. */
+  probe(node: NodeId): void;
   /**
    * Whether the node's lost connection is being redialled. Calls are admitted, and wait for the connection.
    */

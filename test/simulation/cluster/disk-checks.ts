@@ -146,6 +146,10 @@ export class DiskChecks {
     return this.unfinishedWork().filter((work) => work.includes('still lacks shards'));
   }
 
+  narrowedBlobs(): readonly string[] {
+    return this.#checker.narrowedBlobs();
+  }
+
   /** The failures that every object survives. */
   survival(): Survival {
     return this.#checker.survival();

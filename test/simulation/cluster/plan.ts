@@ -13,6 +13,7 @@ import { GROWTH } from './growth.ts';
 import { HEALTH_CASES } from './health-cases.ts';
 import { PROCEDURES } from './procedures.ts';
 import { RARE_FAILURES } from './rare-failures.ts';
+import { REBOOTS } from './reboots.ts';
 import { mayLackParity, SHAPES, type Shape } from './shapes.ts';
 import { SLOWNESS } from './slowness.ts';
 import { SPACE } from './space.ts';
@@ -30,6 +31,7 @@ const TABLES: readonly (readonly [Table, Needs])[] = [
   [PROCEDURES, {}],
   [TRAFFIC, { stateCalls: 20 }],
   [HEALTH_CASES, { thorough: 0 }],
+  [REBOOTS, { stateCalls: 20 }],
   [DAMAGE, { thorough: 0.2 }],
   [READ_ERRORS, { weight: 0.6, thorough: 0.1, stateCalls: 40, hasSmallLimits: true }],
   [SLOWNESS, { weight: 0.5, thorough: 0, stateCalls: 0, hasSmallLimits: false }],

@@ -12,7 +12,7 @@ import type { NodeSource } from './machine-reader.ts';
 import { protectionProblems } from './protection-check.ts';
 import { garbageOf, incompleteBlobsOf, unreadableObjectsOf, type UnreadableObject } from './quiet-check.ts';
 import { ShardHistory } from './shard-history.ts';
-import { UNITS, type Survival } from './survival.ts';
+import { blobText, holderText, UNITS, type Survival } from './survival.ts';
 import { awaitedProblems, verdictProblems, type Health } from './verdict-check.ts';
 
 const PROBLEMS_SHOWN = 5;
@@ -164,6 +164,15 @@ export class DurabilityChecker {
   unfinishedWork(): readonly string[] {
     const inspection = this.#inspectRecords();
     return [...incompleteBlobsOf(inspection, this.#history), ...garbageOf(inspection)];
+  }
+
+  /** The blobs that have fewer data shards than their class asks for, although they are no full copies. */
+  narrowedBlobs(): readonly string[] {
+    return this.#inspectRecords().objects.flatMap(({ holder, blobs }) => {
+      const { k = 1 } = this.#classes.current(holder.storageClass) ?? {};
+      const narrowed = blobs.filter(({ record }) => record.k < k && record.fullCopy !== true);
+      return narrowed.map((blob) => `${holderText(holder)} has ${blobText(blob)}`);
+    });
   }
 
   /** Verifies every byte again. Every blob must have all its shards, and no other shard may remain. */

@@ -68,9 +68,12 @@ export const RS = table(
       'Parity shards per object: the number of nodes that may fail. data + parity is at most 32.',
       { min: 0, max: SHARDS_MAX, required: true },
     ),
-    degraded_writes: flag('Accept writes while nodes are down, and repair the missing shards later.', {
-      default: true,
-    }),
+    degraded_writes: flag(
+      'Accept writes while nodes are down. They keep their parity, with fewer data shards.',
+      {
+        default: true,
+      },
+    ),
     hinted_handoff: flag('Go version only: validated and ignored.', {
       ignored: 'a shard whose node is down always goes to the next free node, and its record says where',
     }),

@@ -173,7 +173,7 @@ export class NodeLink {
     this.#hasStopped = true;
     this.judge.unreachable('it has announced its shutdown');
     this.#connection.stopped();
-    this.#probe();
+    this.probe();
   }
 
   /**
@@ -225,16 +225,16 @@ export class NodeLink {
 
   #dropAndProbe(): void {
     this.#connection.drop();
-    this.#probe();
+    this.probe();
   }
 
   #lost(reason: Error): void {
     this.#logger.info('connection lost', { error: reason });
-    this.#probe();
+    this.probe();
   }
 
   /** Probes the node now, and then repeatedly until it is `up`. */
-  #probe(): void {
+  probe(): void {
     if (this.#probing !== undefined || this.#isClosing()) return;
     this.#probing = this.#probeUntilUp().finally(() => {
       this.#probing = undefined;

@@ -195,6 +195,10 @@ class NodeShardClient implements ShardClient {
     }
   }
 
+  probe(node: NodeId): void {
+    if (!this.isLocal(node)) this.#remote(node).link.probe();
+  }
+
   isRedialled(node: NodeId): boolean {
     return this.#nodes.get(node)?.link.isRedialled ?? false;
   }

@@ -46,6 +46,7 @@ export function tracedShards(tracer: Tracer, shards: ShardClient): ShardClient {
     isRefused: (node) => shards.isRefused(node),
     recheck: (nodes) => shards.recheck(nodes),
     pace: (node, disks) => shards.pace(node, disks),
+    probe: (node) => shards.probe(node),
     isRedialled: (node) => shards.isRedialled(node),
     judgement: (node) => shards.judgement(node),
     hasHungDisk: (node, disks) => shards.hasHungDisk(node, disks),

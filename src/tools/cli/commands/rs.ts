@@ -186,7 +186,7 @@ function describe(status: Status): readonly string[] {
   const survives = counted(status.node_failures_tolerated, 'node failure');
   const isActive = reencoding !== undefined && reencoding.state !== 'done';
   return [
-    `New objects${reencoding?.classes ? ' of the class STANDARD' : ''} use RS ${nameOf(status)} with a write floor of ${status.write_floor}. Their shards survive ${survives}.`,
+    `New objects${reencoding?.classes ? ' of the class STANDARD' : ''} use RS ${nameOf(status)}. Their shards survive ${survives}.`,
     progressLine(status),
     ...(isActive && limit !== undefined ? [`Each node re-encodes at most ${limit} MiB/s.`] : []),
     ...(codes ?? []).map(

@@ -46,6 +46,9 @@ const REGRESSIONS = {
     'no view can be read during one start',
   ],
   'three-machines': [
+    // Writes keep their parity, and get the whole code afterwards.
+    'a machine is lost after writes during a reboot',
+    'a machine is away again and again',
     // A majority of wrong clocks deletes nothing.
     'all clocks have the same error',
     // Nodes that were rolled back together do not confirm each other's metadata.

@@ -19,6 +19,8 @@ const PROTECTION: Bugs = {
       '',
     ],
   ],
+  // A write during an outage gives up its parity.
+  'never-narrowed': [['src/objects/write/write-blob.ts', 'fits ? narrowed : shards', 'shards']],
   // An append during an outage merges complete blobs into one that lacks shards.
   'degraded-merge': [['src/features/append/merge-blobs.ts', 'keepsProtection(context, rewrite)', 'true']],
   // UpdateObjectEncryption during an outage exchanges complete blobs for one that lacks shards.

@@ -13,6 +13,7 @@ let ports;
 let results;
 let probed;
 let isDown;
+let unreachable;
 let announceReturn;
 
 beforeEach(() => {
@@ -24,9 +25,11 @@ beforeEach(() => {
     if (kind === 'silent') await clock.sleep(3_000);
     return { kind };
   };
+  unreachable = [];
+  const onUnreachable = (node) => unreachable.push(node);
   const onReturn = (listener) => ((announceReturn = listener), () => undefined);
   const parts = { ports: () => ports, isDown: () => isDown, logger: silentLogger };
-  watch = new PeerWatch({ ...parts, probe, onReturn, clock });
+  watch = new PeerWatch({ ...parts, probe, onUnreachable, onReturn, clock });
 });
 afterEach(() => watch.stop());
 
@@ -45,7 +48,7 @@ test('an idle node probes only shard ports, four times a minute, and notices a b
   expect(probed).toEqual([9991, 9991, 9991, 9991]);
   results[9991] = 'silent';
   await pass(30_000);
-  expect(watch.unreachableNodes()).toEqual([2]);
+  expect([unreachable, watch.unreachableNodes()]).toEqual([[2], [2]]);
 });
 
 test('a port that stops answering is in doubt at once, confirmed later, and cleared by one answer', async () => {
