@@ -68,6 +68,8 @@ export class AccessKeyChanges {
       throw invalidRequest('importing an existing key needs its id and its secret');
     if (isConfigured(id)) throw invalidRequest(`${id} is already defined in the configuration file`);
     const secret = request.secret_access_key ?? newSecret(random);
+    if (secret.includes('\n'))
+      throw invalidRequest('the secret has more than one line; give only the secret');
     const asked: AccessKeyRecord = {
       v: 1,
       id,

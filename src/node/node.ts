@@ -49,6 +49,7 @@ import { awaitedMembers, requirePreparedRecovery } from '../cluster/node-recover
 import { ViewReadableAgain } from '../metadata/recovery/view-readable-again.ts';
 import type { NodeComponents } from './node-components.ts';
 import { testFileSystem } from '../storage/disks/file-system-test.ts';
+import { refuseUnusedParts } from '../cluster/doctor/unused-parts.ts';
 
 /** A member that still runs would hand the discarded stream back to this one. */
 const MEMBERS_STOP_MS = 3_000;
@@ -154,6 +155,7 @@ class NodeBuilder {
   async start(): Promise<void> {
     const { file, settings } = this.#layout;
     for (const notice of [...file.notices, ...settings.notices()]) this.#runtime.logger.warn(notice);
+    if (!isUsed(this.#directory)) await refuseUnusedParts(this.#settings);
     await this.#lockDirectory();
     const keys = await loadNodeKeys(this.#settings, this.#directory);
     try {

@@ -25,6 +25,7 @@ import { checkFsync, hungDisk, type DiskRuntime } from './fsync-latency.ts';
 import { checkDescriptors, checkUdpBuffers } from './kernel-limits.ts';
 import { checkPorts } from './ports.ts';
 import { checkFileSystem } from './production.ts';
+import { checkUnusedParts } from './unused-parts.ts';
 
 const DISK_TIMEOUT_MS = 10_000;
 
@@ -74,6 +75,7 @@ export class MachineChecks {
         this.#onDisk('files', needed.path, () => checkFile(needed, user)),
       ),
       this.#checkCertificate(settings, directory),
+      this.#onDisk('files', 'A certificate or a secret', () => checkUnusedParts(settings)),
       ...otherPairs(settings).map(({ table, ...files }) =>
         this.#onDisk('certificates', `${files.certFile} of ${table}`, () => checkPair(files, table)),
       ),

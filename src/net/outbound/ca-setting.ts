@@ -1,15 +1,12 @@
 // Validates the CA certificates that an operator gives for connections to another server.
 
-import { X509Certificate } from 'node:crypto';
-import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest } from '../../contracts/s3-errors.ts';
+import { certificatesProblem, parsePem } from '../../base/platform/pem.ts';
 
 /** Throws InvalidRequest. */
 export function checkCaCertificates(pem: string): void {
   if (pem.includes('PRIVATE KEY'))
     throw invalidRequest('The CA file contains a private key. Pass only certificates.');
-  try {
-    new X509Certificate(pem);
-  } catch (error) {
-    throw new S3Error('InvalidRequest', 'The CA is not a certificate in PEM format.', {}, error);
-  }
+  const problem = certificatesProblem(parsePem(pem));
+  if (problem !== undefined) throw invalidRequest(`The CA ${problem}.`);
 }

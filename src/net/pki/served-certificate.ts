@@ -15,6 +15,7 @@ import {
   readCertificatePair,
   type CertificatePair,
   type PairFiles,
+  requireAsSound,
 } from '../../base/platform/certificate-pair.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
@@ -104,7 +105,7 @@ export class ServedCertificate {
 
   async #look(): Promise<void> {
     try {
-      const next = await load(this.#source);
+      const next = requireAsSound(await load(this.#source), this.#current);
       if (!next.cert.equals(this.#current.cert) || !next.key.equals(this.#current.key)) {
         for (const take of this.#followers) take(next);
         this.#current = next;

@@ -212,6 +212,12 @@ test.each([
   ['a policy beside a scope', { policy: '', read_only: true }, /not both/],
   ['more buckets than fit into a policy', { buckets: Array(500).fill('some-bucket') }, /Name fewer/],
   ['an expiry in the past', { expires: '1970-01-01' }, /no time to come/],
+  [
+    'a secret of two lines',
+    { access_key_id: 'scanner', secret_access_key: 'the secret\na note' },
+    /one line/,
+  ],
+  ['an expiry in a local form', { expires: '02.11.2140' }, /no time to come/],
   ['a malformed expiry', { expires: 'tomorrow' }, /no time to come/],
 ])('refuses %s', async (_what, asked, words) => {
   await expect(changes.create({ account: ACCOUNT, ...asked })).rejects.toThrow(words);

@@ -6,7 +6,7 @@
 // and an operator key (`predastore client-key --role operator`); or the node installed on this machine.
 
 import { constants, existsSync } from 'node:fs';
-import { access, readFile } from 'node:fs/promises';
+import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isLoopback } from '../../../base/core/ip-range.ts';
 import { natsEncrypted, natsUrls, type Config } from '../../../contracts/config/config.ts';
@@ -39,6 +39,7 @@ import {
   isUsualClusterRunning,
 } from './clusters.ts';
 import { clusterOfNode, defaultNode } from './default-node.ts';
+import { readCaFile } from '../../../base/platform/pem.ts';
 
 const KEY_OPTIONS = ['encryption-key-file', 'cluster-key-file', 'nkey'] as const;
 const ACCESS_OPTIONS = [...KEY_OPTIONS, 'nats', 'ca'] as const;
@@ -296,7 +297,7 @@ function hostOf(url: string): string {
 
 async function readAuthority(file: string): Promise<string> {
   try {
-    return await readFile(file, 'utf8');
+    return await readCaFile(file);
   } catch (error) {
     throw misuse(`--ca: ${messageOf(error)}`, error);
   }

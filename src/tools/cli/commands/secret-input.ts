@@ -7,6 +7,8 @@ import { misuse } from '../command.ts';
 /** `file` has mode 0600, or is `-` for the standard input. */
 export async function secretIn(file: string): Promise<string> {
   const secret = file === '-' ? (await text(process.stdin)).trim() : readPrivateText(file);
-  if (secret === '') throw misuse(`${file === '-' ? 'the standard input' : file} is empty`);
+  const source = file === '-' ? 'the standard input' : file;
+  if (secret === '') throw misuse(`${source} is empty`);
+  if (secret.includes('\n')) throw misuse(`${source} has more than one line. Give only the secret.`);
   return secret;
 }

@@ -1,16 +1,16 @@
 // predastore replication site add|set|show|list|remove: the other stores that buckets replicate to.
 
-import { text as streamText } from 'node:stream/consumers';
 import { PORT } from '../../../contracts/config/address.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { SITE_CA_BYTES_MAX } from '../../../contracts/sites.ts';
-import { readPrivateText, readTextFile } from '../../../base/platform/text-file.ts';
+import { readTextFile } from '../../../base/platform/text-file.ts';
 import type { REPLICATION_SITE } from '../declarations/replication.ts';
 import type { Input } from '../input.ts';
 import { misuse, notFound } from '../command.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { changeSetting, fileValue, listValue, NONE, type Values } from './change-setting.ts';
 import { printOutcome, type NodeCalls, type Outcome } from './node-calls.ts';
+import { secretIn } from './secret-input.ts';
 import { wholeNumberIn } from '../values/numbers.ts';
 import { mibPerSecondIn } from '../values/sizes.ts';
 
@@ -26,7 +26,7 @@ type Action = (
 
 export async function site(input: Input<typeof REPLICATION_SITE>): Promise<number> {
   const { flags, subcommand, args } = input;
-  const settings = { ...connectionIn(flags), ...optionsIn(flags), ...(await secretIn(flags)) };
+  const settings = { ...connectionIn(flags), ...optionsIn(flags), ...(await secretSettingIn(flags)) };
   return printOutcome(input, (calls) => ACTIONS[subcommand](calls, args[0] ?? '', settings, input));
 }
 
@@ -128,11 +128,8 @@ function optionsIn(flags: Flags): Settings {
   return unset.length === 0 ? settings : { ...settings, unset };
 }
 
-async function secretIn({ 'secret-file': file }: Flags): Promise<Settings> {
-  if (file === undefined) return {};
-  const secret = file === '-' ? (await streamText(process.stdin)).trim() : readPrivateText(file);
-  if (secret === '') throw misuse('the secret is empty');
-  return { secret_access_key: secret };
+async function secretSettingIn({ 'secret-file': file }: Flags): Promise<Settings> {
+  return file === undefined ? {} : { secret_access_key: await secretIn(file) };
 }
 
 function rateOf(text: string): number {

@@ -3,7 +3,6 @@
 //
 // Over HTTP it serves the operations whose members are `Bucket` or query parameters.
 
-import { readFile } from 'node:fs/promises';
 import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import type { Environment, StoreMethods } from '../../../net/client/index.ts';
@@ -22,6 +21,7 @@ import { readText, type TextResponse } from '../../../net/outbound/http.ts';
 import { errorIn, RemoteStoreClient, type S3Request } from '../../../s3/remote-store-client.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { trustedAuthorities } from '../../../base/platform/trusted-authorities.ts';
+import { readCaFile } from '../../../base/platform/pem.ts';
 import { misuse } from '../command.ts';
 import { commandErrorOf } from './admin-errors.ts';
 
@@ -106,7 +106,7 @@ async function overHttp(environment: Environment): Promise<Connection> {
 
 async function agentFor({ protocol }: URL, caFile: string | undefined): Promise<HttpAgent> {
   if (protocol === 'http:') return new HttpAgent({ keepAlive: true });
-  const ca = `${await trustedAuthorities()}\n${caFile ? await readFile(caFile, 'utf8') : ''}`;
+  const ca = `${await trustedAuthorities()}\n${caFile ? await readCaFile(caFile) : ''}`;
   return new HttpsAgent({ keepAlive: true, ca });
 }
 

@@ -114,6 +114,8 @@ async function setUp(
   const { path, configDirectory } = volume;
   const isNew = isNewVolume(volume);
   if (isNew && variables.key === undefined) throw missingKey(volume);
+  if (isNew && variables.key?.secret.includes('\n') === true)
+    throw misuse('The secret access key has more than one line. Give only the secret.');
   const peers = peerSetupOf(variables);
   const notices = [
     ...(await lockVolume(path)),

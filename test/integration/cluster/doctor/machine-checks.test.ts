@@ -180,8 +180,15 @@ describe('files', () => {
   );
 
   test('a running node checks its node key, and compares its keys only with disks that answer', async () => {
-    const node = { id: 1, host: HOST, storage: {} };
-    const config = { file: await put('c.toml', ''), nodes: [node], s3: {}, nats: {} };
+    const node = { id: 1, host: HOST, locations: {}, storage: {} };
+    const config = {
+      file: await put('c.toml', ''),
+      nodes: [node],
+      sites: [],
+      credentials: [],
+      s3: {},
+      nats: {},
+    };
     const settings = { config, node, basePath: folder, encryptionKeyFile: config.file };
     const disks = [{ path: '/good' }, { path: '/hung', problem: 'it does not answer' }];
     const compared = [];
@@ -278,8 +285,16 @@ describe('fsync', () => {
   });
 
   test('a disk that hangs fails and is not written again, and an unmounted disk is not written at all', async () => {
-    const node = { id: 1, host: HOST };
-    const config = { file: await put('c.toml', ''), nodes: [node], nats: { urls: [] }, s3: {}, notices: [] };
+    const node = { id: 1, host: HOST, locations: {} };
+    const config = {
+      file: await put('c.toml', ''),
+      nodes: [node],
+      sites: [],
+      credentials: [],
+      nats: { urls: [] },
+      s3: {},
+      notices: [],
+    };
     await Promise.all(['node-1', 'unmounted'].map((name) => mkdir(join(folder, name))));
     const unmounted = join(folder, 'unmounted');
     await writePointer(join(folder, 'node-1'), { path: unmounted, id: 'a'.repeat(32) });
@@ -330,8 +345,15 @@ test.each(['[nats]', '[shared_nats]', '[[host]]'])('the pair of %s is checked to
     ensureCertificates({ directory: join(folder, name), hosts: [], authority, ...runtime });
   const tls = await issue('a');
   const own = (name) => (name === table ? { tls } : {});
-  const node = { id: 1, host: HOST, storage: {}, metaRole: {} };
-  const config = { file: await put('c.toml', ''), nodes: [node], s3: {}, nats: own('[nats]') };
+  const node = { id: 1, host: HOST, locations: {}, storage: {}, metaRole: {} };
+  const config = {
+    file: await put('c.toml', ''),
+    nodes: [node],
+    sites: [],
+    credentials: [],
+    s3: {},
+    nats: own('[nats]'),
+  };
   const files = { basePath: folder, encryptionKeyFile: config.file };
   const settings = { config, node, ...files, sharedNats: own('[shared_nats]'), ...own('[[host]]') };
   const subject = { settings, disks: [], user: self, checkKeys: async () => undefined };

@@ -1,6 +1,5 @@
 // Parses the options of `predastore import`: the source endpoint, its credentials, and what to copy.
 
-import { readFile } from 'node:fs/promises';
 import { instanceOf, undefinedOn } from '../../../../base/core/errors.ts';
 import { matchesUnits, patternUnits } from '../../../../base/core/wildcard.ts';
 import type { Config } from '../../../../contracts/config/config.ts';
@@ -10,6 +9,7 @@ import { systemClock } from '../../../../base/platform/clock.ts';
 import { silentLogger } from '../../../../base/platform/log.ts';
 import { systemRandom } from '../../../../base/platform/random.ts';
 import { trustedAuthorities } from '../../../../base/platform/trusted-authorities.ts';
+import { readCaFile } from '../../../../base/platform/pem.ts';
 import type { Environment } from '../../../../net/client/environment.ts';
 import type { IMPORT } from '../../declarations/import.ts';
 import type { Input } from '../../input.ts';
@@ -79,7 +79,7 @@ function atOnceOf(text: string | undefined): typeof AT_ONCE {
 
 export async function openSource(options: ImportOptions, environment: Environment): Promise<S3Source> {
   const { endpoint, source } = options;
-  const own = options['from-ca'] === undefined ? '' : await readFile(options['from-ca'], 'utf8');
+  const own = options['from-ca'] === undefined ? '' : await readCaFile(options['from-ca']);
   return new S3Source({
     endpoint,
     region: options.region ?? source?.region ?? environment['AWS_REGION'] ?? 'us-east-1',
