@@ -205,6 +205,7 @@ class NodeBuilder {
       startAdmission(this.#settings.config, this.#runtime),
     );
     load.onMemoryRelease(() => endpoint.releaseMemory());
+    endpoint.reserveMemory = load.admission.reserveDocument;
     const [settings, runtime] = [this.#settings, this.#runtime];
     const probed = { settings, file: this.#layout.file, certificate: this.#certificate };
     const statusPort = await this.#parts.run('NodeStatus port', () => NodeStatusPort.start(probed, runtime));

@@ -142,6 +142,20 @@ export class Admission {
   };
 
   /**
+   * Reserves memory for a request's document, which the gateway reads before `admit`. Returns the release, or
+   * fails with `overloaded`. Even the longest document fits into a small budget that is free.
+   */
+  readonly reserveDocument = (accountId: string | undefined, wantedBytes: number): (() => void) => {
+    const bytes = Math.min(wantedBytes, Math.floor(this.#options.budgetBytes / 2));
+    const reservation = this.#budget.reserveDownload(
+      { account: accountId ?? '', signal: undefined },
+      bytes,
+      bytes,
+    );
+    return () => reservation.release();
+  };
+
+  /**
    * Waits until the request may run, or fails with `overloaded`. Anonymous callers share one account.
    * `revoking` is the caller, if the operation withdraws access.
    */

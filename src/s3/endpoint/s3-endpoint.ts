@@ -48,6 +48,8 @@ export interface EndpointPlan extends WorkersPlan {
 }
 
 export class S3Endpoint {
+  /** The node sets it once its admission control runs, which outlives the components. */
+  reserveMemory: GatewayOptions['reserveMemory'];
   readonly gate: RequestGate;
   readonly #runtime: Runtime;
   readonly #store: SocketStore | undefined;
@@ -137,7 +139,11 @@ export class S3Endpoint {
       this.#workers = createGatewayWorkers(plan, parts, this.#runtime);
       this.#quic = await Promise.all(ofEndpoint.map((open) => openQuicListener(plan.config, open, given)));
     }
-    const own = { ...given, readiness: async () => this.#readinessWhileHeld() ?? this.#probe(plan) };
+    const own = {
+      ...given,
+      reserveMemory: this.reserveMemory,
+      readiness: async () => this.#readinessWhileHeld() ?? this.#probe(plan),
+    };
     this.#handler = new RequestHandler(this.#workers?.connect(own, plan.isLogged) ?? own);
     if (isFirst && this.#workers !== undefined) {
       const address = {

@@ -5,6 +5,7 @@ import type { CallOptions } from '../../net/client/call.ts';
 import { CELL_BYTES } from '../../base/core/limits.ts';
 import { parameterOf } from '../gateway/access-record.ts';
 import type { RequestContext, S3Client } from '../gateway/s3-client.ts';
+import type { Release } from '../gateway/document-memory.ts';
 import { OfferedDownloads, readWhole } from './downloads.ts';
 import type { Call, CallAnswer, UploadPortion } from './protocol.ts';
 import { offeredBody } from './uploads.ts';
@@ -26,6 +27,8 @@ export class CallServer {
   readonly downloads = new OfferedDownloads();
   readonly #readUpload: (id: number) => Promise<UploadPortion>;
   readonly #signals = new Map<number, AbortController>();
+  readonly #reservations = new Map<number, Release | undefined>();
+  #lastReservation = 0;
   readonly #contexts = new Array<{ id: number; context: RequestContext } | undefined>(RECENT_CONTEXTS);
 
   constructor(readUpload: (id: number) => Promise<UploadPortion>) {
@@ -51,9 +54,22 @@ export class CallServer {
     this.#signals.delete(signalId);
   }
 
+  /** Returns the id by which the worker ends a reservation of memory. */
+  keepReservation(release: Release | undefined): number {
+    this.#lastReservation += 1;
+    this.#reservations.set(this.#lastReservation, release);
+    return this.#lastReservation;
+  }
+
+  endReservation(id: number): void {
+    this.#reservations.get(id)?.();
+    this.#reservations.delete(id);
+  }
+
   /** Call it when the worker has ended. */
   close(): void {
     for (const id of this.#signals.keys()) this.abort(id);
+    for (const id of this.#reservations.keys()) this.endReservation(id);
     this.downloads.close();
   }
 

@@ -31,6 +31,7 @@ export const LIVE_OPTIONS = [
   'pressure',
   'random',
   'readiness',
+  'reserveMemory',
   'tracer',
   'traffic',
 ] as const satisfies readonly (keyof GatewayOptions)[];
@@ -158,6 +159,9 @@ export interface MainMethods {
   }): Promise<Credential | undefined>;
   mayOperate(call: { context: RequestContext; operation: string }): Promise<boolean>;
   admitAnonymous(call: { operation: OperationName; bucket: string }): Promise<void>;
+  /** Resolves with the id for `endReservation`. */
+  reserveMemory(wanted: { accountId: string | undefined; bytes: number }): Promise<number>;
+  endReservation(id: number): void;
   join(call: JoinCall): Promise<JoinAnswer | undefined>;
   readiness(none: undefined): Promise<Readiness>;
   renderMetrics(options: { readonly withTenants: boolean } | undefined): Promise<string>;

@@ -186,6 +186,10 @@ export class WorkerGateway implements WorkerMethods {
         mayOperate: (context, operation) => main.ask('mayOperate', { context, operation }),
       }),
       admitAnonymous: (operation, bucket) => main.ask('admitAnonymous', { operation, bucket }),
+      reserveMemory: async (accountId, bytes) => {
+        const id = await main.ask('reserveMemory', { accountId, bytes });
+        return () => main.tell('endReservation', id);
+      },
       join: relayedJoin(main, this.#uploads),
     };
   }

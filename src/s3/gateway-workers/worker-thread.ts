@@ -52,6 +52,9 @@ export class WorkerThread {
       mayOperate: async ({ context, operation }) =>
         (await components().mayOperate?.(context, operation)) === true,
       admitAnonymous: async ({ operation, bucket }) => components().admitAnonymous?.(operation, bucket),
+      reserveMemory: async ({ accountId, bytes }) =>
+        calls.keepReservation(await components().reserveMemory?.(accountId, bytes)),
+      endReservation: (id) => calls.endReservation(id),
       join: (call) => answerJoin(components().join, call, this.channel),
       readiness: async () => (await components().readiness?.()) ?? { ready: true },
       renderMetrics: (options) => components().metrics.render(options),

@@ -61,6 +61,7 @@ import { isSignInCall, signInCall } from './sign-in-calls.ts';
 import { expectsContinue, SocketBody } from './socket-body.ts';
 import type { TrafficMeter } from './traffic-meter.ts';
 import { withUnlistedProxy } from './unlisted-proxy.ts';
+import { releaseAfterReply, type MemoryReserver, type Release } from './document-memory.ts';
 
 export interface GatewayOptions extends HostNameOptions, NodeRouteOptions {
   readonly credentials: CredentialSource;
@@ -91,6 +92,8 @@ export interface GatewayOptions extends HostNameOptions, NodeRouteOptions {
   readonly mayOperate?: OperatorCheck;
   /** Checks anonymous callers before their document is read. If absent, the store checks them afterwards. */
   readonly admitAnonymous?: AnonymousCheck | undefined;
+  /** Reserves the memory of request documents. If absent, nothing limits their sum. */
+  readonly reserveMemory?: MemoryReserver | undefined;
   /** Called for every request that has ended, except probes. */
   readonly onAccess?: ((record: AccessRecord) => void) | undefined;
   readonly tracer?: Tracer | undefined;
@@ -311,6 +314,7 @@ export class RequestHandler {
     const { target, headers, authentication, context, body } = parts;
     const { request } = exchange;
     entry.origin = context.origin;
+    const reservations: Release[] = [];
     try {
       const gatewayRequest = new GatewayRequest({
         http: request,
@@ -327,6 +331,8 @@ export class RequestHandler {
         allowsPlainKeys: this.#options.plainCustomerKeys ?? false,
         minioDialect: this.#options.minioDialect,
         admitAnonymous: this.#options.admitAnonymous,
+        reserveMemory: this.#options.reserveMemory,
+        reservations,
         entry,
       });
       let reply: GatewayReply;
@@ -353,6 +359,7 @@ export class RequestHandler {
       if (sending instanceof Promise) await sending;
     } finally {
       entry.receivedBytes = body.receivedBytes;
+      releaseAfterReply(exchange.response, reservations);
     }
   }
 

@@ -20,6 +20,7 @@ import type { RequestContext, S3Client } from './s3-client.ts';
 import type { SocketBody } from './socket-body.ts';
 import { describeUpload } from './upload.ts';
 import type { XmlElement } from './xml.ts';
+import { memoryOfDocument, type MemoryReserver, type Release } from './document-memory.ts';
 
 /** The reply to the client. At most one of `xml` and `stream` is set. */
 export interface GatewayReply {
@@ -75,6 +76,9 @@ export interface GatewayRequestParts {
   readonly allowsPlainKeys: boolean;
   readonly minioDialect?: boolean | undefined;
   readonly admitAnonymous?: AnonymousCheck | undefined;
+  readonly reserveMemory?: MemoryReserver | undefined;
+  /** Receives the release of each reservation. */
+  readonly reservations: Release[];
   /** Receives each call to the store, for access logs. */
   readonly entry: Pick<InFlight, 'call'>;
 }
@@ -260,8 +264,16 @@ export class GatewayRequest {
     if (target.level === 'bucket' && http.method === 'PUT') refuseChunks(authentication);
     const body = describeUpload(headers, authentication, this.#parts.body);
     if (this.isAnonymous) await admitAnonymous?.(name, target.bucket);
-    if (body.lengthBytes <= limitBytes) return body;
-    throw options.tooLong?.() ?? messageTooLong(limitBytes);
+    if (body.lengthBytes > limitBytes) throw options.tooLong?.() ?? messageTooLong(limitBytes);
+    await this.reserve(memoryOfDocument(body.lengthBytes));
+    return body;
+  }
+
+  /** Reserves memory until the reply is sent. Rejects with `overloaded` if there is none. */
+  async reserve(bytes: number): Promise<void> {
+    const { reserveMemory, reservations, context } = this.#parts;
+    if (bytes > 0 && reserveMemory !== undefined)
+      reservations.push(await reserveMemory(context.accountId, bytes));
   }
 
   /** Whether the client sent the request over TLS. */

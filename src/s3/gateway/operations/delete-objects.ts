@@ -1,7 +1,7 @@
 // Handles DeleteObjects, which reports a separate outcome for each key.
 
-import { operations, type ReplyOf, type RequestOf } from '../../../contracts/operations.ts';
-import { malformedXml, S3_ERRORS } from '../../../contracts/s3-errors.ts';
+import { operations, type ReplyOf } from '../../../contracts/operations.ts';
+import { malformedXml } from '../../../contracts/s3-errors.ts';
 import { LIST_KEYS_MAX } from '../../../base/core/limits.ts';
 import { nextTurn } from '../../../base/platform/clock.ts';
 import { readDeclared, renderMembers } from '../document-codec.ts';
@@ -10,23 +10,18 @@ import type { GatewayReply, GatewayRequest } from '../operation.ts';
 import { checkKey } from '../request-target.ts';
 import { document } from '../xml.ts';
 
-type Item = RequestOf<'DeleteObjects'>['Delete']['Objects'][number];
-type Refusal = NonNullable<ReplyOf<'DeleteObjects'>['Errors']>[number];
-
 const ENTRIES_PER_TURN = 100;
 
 export async function deleteObjects(request: GatewayRequest): Promise<GatewayReply> {
   const fields = readFields(request, 'DeleteObjects');
   const root = await request.xml('DeleteObjects', 'Delete');
-  const { Objects: items, Quiet = false } = readDeclared(root, 'DeleteObjects', 'Delete');
-  if (items.length === 0 || items.length > LIST_KEYS_MAX)
+  const { Objects, Quiet = false } = readDeclared(root, 'DeleteObjects', 'Delete');
+  if (Objects.length === 0 || Objects.length > LIST_KEYS_MAX)
     throw malformedXml(`List 1 to ${LIST_KEYS_MAX} objects.`);
-  const refusals = items.flatMap(refusalOf);
-  const Objects = refusals.length === 0 ? items : items.filter((item) => refusalOf(item).length === 0);
-  if (Objects.length === 0) return replyOf({ Errors: refusals });
+  // An error for each such key would repeat it, and make the reply much longer than the request.
+  for (const { Key } of Objects) checkKey(Key);
   const { result } = await request.call('DeleteObjects', { ...fields, Delete: { Objects, Quiet } });
-  const Errors = [...refusals, ...(result.Errors ?? [])];
-  return replyOf(Quiet ? { Errors } : { ...result, Errors });
+  return replyOf(Quiet ? { Errors: result.Errors ?? [] } : result);
 }
 
 /** Escaping 1000 keys can take 100 ms, so other requests get a turn between batches. */
@@ -42,14 +37,4 @@ async function replyOf(result: ReplyOf<'DeleteObjects'>): Promise<GatewayReply> 
   }
   const headers = replyHeaders('DeleteObjects', result);
   return { status: 200, headers, xml: document('DeleteResult', ...batches) };
-}
-
-/** Returns the errors of one item, which do not prevent the deletion of the others. */
-function refusalOf({ Key }: Item): readonly Refusal[] {
-  try {
-    checkKey(Key);
-    return [];
-  } catch {
-    return [{ Key, Code: 'KeyTooLongError', Message: S3_ERRORS.KeyTooLongError.message }];
-  }
 }

@@ -20,6 +20,7 @@ import { bodyFields, describeFormFile, requestLength } from '../upload.ts';
 import { parseXml } from '../xml-parser.ts';
 import { element, leaf } from '../xml.ts';
 import { urlEncoded } from './listings.ts';
+import { FORM_FILE_BUFFER_BYTES_MAX } from '../../../base/core/limits.ts';
 
 type Fields = ReadonlyMap<string, string>;
 
@@ -42,6 +43,8 @@ export async function postObject(request: GatewayRequest): Promise<GatewayReply>
   const { signed, policy } = await authorized(request.markedAs('isForm'), fields);
   const headers = formHeaders(form.fields);
   const members = { ...readFields(signed, 'PutObject', headers), Key: fields.get('key') ?? '' };
+  // A short file is read whole, before the store admits the upload.
+  await signed.reserve(Math.min(lengthBytes, FORM_FILE_BUFFER_BYTES_MAX));
   const file = await fileOf(form, source, boundary, lengthBytes);
   if (policy !== undefined) checkFileLength(policy, file.lengthBytes);
   const upload = describeFormFile(headers, file);

@@ -1,6 +1,6 @@
 // Documents at and beyond their limits, in front of the real service.
 
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { createHash } from 'node:crypto';
 import { admitAnonymousDocument } from '../../../../src/s3/service/access/anonymous-documents.ts';
 import { BenchClient } from '../../../support/bench-client.ts';
@@ -13,17 +13,28 @@ import {
   type TestGateway,
 } from '../../../support/test-gateway.ts';
 import { REGION, signedHead } from '../../../support/test-signer.ts';
+import { until } from '../../../support/until.ts';
+import { Admission } from '../../../../src/net/admission/admission.ts';
+import { systemClock } from '../../../../src/base/platform/clock.ts';
+import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 
 let gateway: TestGateway;
+/** It has room for one of the longest documents. */
+const admission = new Admission({
+  ...{ clock: systemClock, metrics: noMetrics, budgetBytes: 32 * 2 ** 20, uploadsMax: 10 },
+  ...{ utilizationMeter: () => () => 0, pressure: () => undefined },
+});
 
 beforeAll(async () => {
   const bench = await benchOn(new ObjectBench(), { region: REGION });
   const { parts } = bench;
   gateway = await startGateway({
     client: new BenchClient(bench),
+    reserveMemory: admission.reserveDocument,
     admitAnonymous: (name, bucket) => admitAnonymousDocument(parts, name, bucket),
   });
 });
+afterEach(() => until(() => admission.reservedBytes === 0));
 afterAll(() => gateway.close());
 
 async function send(
@@ -89,8 +100,31 @@ describe('documents', () => {
     const headers = { 'content-md5': createHash('md5').update(body).digest('base64') };
     const reply = await send('POST', '/photos?delete=', { body, headers });
     expect(reply.body.split(`<Deleted><Key>${key}</Key>`)).toHaveLength(1001);
+    await until(() => admission.reservedBytes === 0);
     const damaged = await send('POST', '/photos?delete=', { body: body.replace('&amp;', '&#38;'), headers });
     expect(codeOf(damaged)).toBe('BadDigest');
+  });
+
+  test('are refused as a whole for a key that is too long', async () => {
+    const body = deletion(['k', '"'.repeat(8000)]);
+    const headers = { 'content-md5': createHash('md5').update(body).digest('base64') };
+    const reply = await send('POST', '/missing?delete=', { body, headers });
+    expect([reply.status, codeOf(reply), reply.body.length < 1000]).toEqual([400, 'KeyTooLongError', true]);
+  });
+
+  test('hold memory until the reply is read, and the excess is refused unread', async () => {
+    const body = deletion(Array(1000).fill('"'.repeat(1024)));
+    const headers = { 'content-md5': createHash('md5').update(body).digest('base64') };
+    const { head } = signedHead({ method: 'POST', path: '/photos', query: 'delete=', headers });
+    const slow = await RawConnection.open(gateway.port);
+    slow.send(`${head}content-length: ${body.length}\r\n\r\n${body}`);
+    await new Promise((resolve) => slow.socket.once('data', () => resolve(slow.socket.pause())));
+    expect(codeOf(await begun('POST /photos?delete=', ''))).toBe('SlowDown');
+    expect((await send('DELETE', '/photos?policy=', { body: '' })).status).toBe(204);
+    slow.socket.resume();
+    expect((await slow.reply()).status).toBe(200);
+    await until(() => admission.reservedBytes === 0);
+    slow.close();
   });
 
   test('of anonymous callers are read only where the bucket may allow the operation', async () => {
