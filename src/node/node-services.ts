@@ -7,6 +7,7 @@ import type { Bus } from '../net/bus/connection.ts';
 import { directObjects } from '../net/bus/rpc/direct-call.ts';
 import { createClient, type Client, type ClientOptions } from '../net/client/client.ts';
 import { startDoctor, type NodeDoctor } from '../cluster/doctor/node-doctor.ts';
+import { UnlistedProxies } from '../cluster/doctor/unlisted-proxies.ts';
 import type { Enrollment } from '../cluster/enrollment/server/start-enrollment.ts';
 import type { Readiness } from '../s3/gateway/node-routes.ts';
 import type { S3Client } from '../s3/gateway/s3-client.ts';
@@ -159,6 +160,7 @@ export class NodeServices {
   readonly #runtime: Runtime;
   readonly #resources: ProcessResources;
   readonly #refusals: Refusals;
+  readonly #proxies = new UnlistedProxies();
   readonly #traffic: TrafficExchange;
 
   constructor(
@@ -257,7 +259,7 @@ export class NodeServices {
     const changeFeed = new ChangeFeed({ ...this.#runtime, metadata, tokens: positionTokens });
     const limited = { self, bus, table: metadata.rateLimits, refusals: this.#refusals };
     const { limiter } = await this.#parts.run('rate limits', () => startRateLimits(limited, this.#runtime));
-    const limits = { admission: load.admission, rateLimits: limiter };
+    const limits = { admission: load.admission, rateLimits: limiter, unlistedProxies: this.#proxies };
     const handled = { features, nodeHandlers, stores, changeFeed, positionTokens, time, losses };
     const plan = { ...this.#settings, self, bus, metadata, identities, layout, ...limits, ...handled };
     const service = await this.#parts.start(
@@ -362,6 +364,7 @@ export class NodeServices {
       disks,
       iam,
       ...stored,
+      proxies: this.#proxies,
       checkKeys: (stores: readonly string[]) => checkKeys(settings, stores, clusterKey),
     };
     return this.#parts.run('doctor', () => startDoctor(sources, this.#runtime));

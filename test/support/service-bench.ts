@@ -157,6 +157,7 @@ const UNRESTRICTED = {
     holds: { isHolding: false, wait: () => undefined, noted: () => undefined },
   },
   snapshotBuckets: { viewed: () => undefined, resolve: async () => undefined },
+  unlistedProxies: { note: () => undefined },
   rateLimits: { limiting: (table) => table, admitTo: () => undefined, copyPacing: () => ({}) },
   nodesKnowCrcEtags: () => true,
   explicitReplicaPermission: false,

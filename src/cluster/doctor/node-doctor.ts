@@ -23,6 +23,7 @@ import { checkIamRecords } from './iam-records.ts';
 import { MachineChecks, type Subject } from './machine-checks.ts';
 import { checkOldUploads, type UploadSources } from './old-uploads.ts';
 import { checkMemory } from './production.ts';
+import type { UnlistedProxies } from './unlisted-proxies.ts';
 
 /** The limit of the schema. */
 const CHECKS_MAX = 200;
@@ -37,6 +38,7 @@ export interface DoctorSources {
   readonly metadata: UploadSources;
   readonly iam: IamIdentities | undefined;
   readonly disks: { status(): Pick<ReplyOf<'AdminStatus'>, 'disks'> };
+  readonly proxies: UnlistedProxies;
   readonly checkKeys: Subject['checkKeys'];
   readonly bus: { readonly control: { readonly nats: { readonly info?: { readonly version: string } } } };
 }
@@ -98,7 +100,7 @@ async function checkNode(sources: DoctorSources, machine: MachineChecks, nowMs: 
   const uploads = await attempt('uploads', () => checkOldUploads(sources.metadata, nowMs, dayMs));
   const production = [checkMemory(memoryLimitBytes()), ...checkParity(sources)];
   const all = [...checks, ...production, ...records, ...checkEventTargets(sources), ...policies, ...versions];
-  return worstFirst([...all, ...uploads]).slice(0, CHECKS_MAX);
+  return worstFirst([...all, ...uploads, ...sources.proxies.check()]).slice(0, CHECKS_MAX);
 }
 
 /** For several nodes, the lack of parity is the finding `parity-not-set`. */

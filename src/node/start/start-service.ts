@@ -91,6 +91,7 @@ export interface ServicePlan extends ServerPlan {
   readonly positionTokens: PositionTokens;
   readonly changeFeed: ChangeFeed;
   readonly rateLimits: ServiceParts['rateLimits'];
+  readonly unlistedProxies: ServiceParts['unlistedProxies'];
   readonly sharedNats?: NodeSettings['sharedNats'];
 }
 
@@ -177,6 +178,7 @@ function servicePartsOf(plan: ServicePlan, runtime: Runtime): ServiceParts {
     usage: plan.metadata.usage,
     snapshots: { historyProblem: () => plan.metadata.history.problem() },
     rateLimits: plan.rateLimits,
+    unlistedProxies: plan.unlistedProxies,
   };
 }
 

@@ -123,6 +123,8 @@ export interface ServiceParts {
   readonly snapshots: { readonly historyProblem: () => string | undefined };
   readonly sts: object;
   readonly rateLimits: RateLimiter;
+  /** Learns of each proxy that leaves an address in doubt which a policy needs, for `doctor`. */
+  readonly unlistedProxies: { note(address: string): void };
   readonly userKeys: UserKeyStore;
   readonly keyService: KeyService;
 }

@@ -557,6 +557,7 @@ function valuesOf(
     context,
     operation,
     sentKeys,
+    unlistedProxies: parts.unlistedProxies,
     minioDialect: parts.minioDialect,
     region: parts.region,
     nowMs: parts.nowMs(),

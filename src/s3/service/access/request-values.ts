@@ -52,6 +52,7 @@ export interface ValueSources {
   readonly region: string;
   readonly nowMs: number;
   readonly minioDialect?: boolean;
+  readonly unlistedProxies?: ServiceParts['unlistedProxies'];
   readonly sentKeys?: OperationCall['sentKeys'];
   /** Set if the request is checked against a KMS key. */
   readonly keyUse?: KeyUse | undefined;
@@ -105,7 +106,7 @@ const CREATIONS: ReadonlyMap<string, boolean> = new Map([
 const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['aws:sourceip', sourceIpOf],
   [POSSIBLE_ADDRESSES, ({ context }) => context.natsClient?.possibleAddresses],
-  [CANDIDATE_ADDRESSES, ({ context }) => context.origin?.doubt?.candidates],
+  [CANDIDATE_ADDRESSES, candidatesOf],
   [SENT_RESOURCES, sentResourcesOf],
   ['aws:vpcsourceip', ({ context: { origin } }) => origin?.endpoint && origin.sourceIp],
   ['aws:sourcevpce', ({ context }) => context.origin?.endpoint?.id],
@@ -245,6 +246,13 @@ function sourceIpOf({ context: { origin, natsClient } }: ValueSources): RequestV
   if (natsClient !== undefined) return natsClient.address ?? UNKNOWN_VALUE;
   if (origin?.doubt !== undefined) return UNKNOWN_VALUE;
   return origin?.endpoint ? undefined : origin?.sourceIp;
+}
+
+/** Only a statement that depends on the address asks for them. */
+function candidatesOf({ context: { origin }, unlistedProxies }: ValueSources): RequestValue {
+  const { candidates, unlistedProxy } = origin?.doubt ?? {};
+  if (unlistedProxy !== undefined) unlistedProxies?.note(unlistedProxy);
+  return candidates;
 }
 
 function flag(value: boolean | undefined): string | undefined {

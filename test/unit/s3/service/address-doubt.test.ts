@@ -1,6 +1,7 @@
 // If proxies leave the client's address in doubt, policies judge every candidate.
 
 import { expect, test } from '@jest/globals';
+import { UnlistedProxies } from '../../../../src/cluster/doctor/unlisted-proxies.ts';
 import { policyOf } from '../../../support/proxy-header.ts';
 import { benchWithBucket, outcomeOf } from '../../../support/service-bench.ts';
 
@@ -30,4 +31,14 @@ test.each([
   expect(await read([PROXY, OUTSIDE])).toBe('AccessDenied');
   expect(await read([OUTSIDE, INSIDE])).toBe('AccessDenied');
   expect(await read([])).toBe('AccessDenied');
+});
+
+test('doctor names the latest proxies, if a policy has asked for the address', async () => {
+  const unlistedProxies = new UnlistedProxies();
+  expect(await (await start([READ], { unlistedProxies }))([])).toBe('ok');
+  expect(unlistedProxies.check()).toEqual([]);
+  const read = await start([at('IpAddress', '10.0.0.0/8')], { unlistedProxies });
+  for (let last = 10; last <= 20; last += 1) await read([], `192.0.2.${last}`);
+  const detail = expect.stringMatching(/proxies: 192.0.2.11, .* 192.0.2.20\./);
+  expect(unlistedProxies.check()).toMatchObject([{ result: 'warning', detail }]);
 });
