@@ -50,6 +50,7 @@ async function grow(context: Context, prepare: typeof newDisk, count: number): P
     await writeSome(context);
   }
   await untilProtected(context);
+  await clients.do((workload) => workload.addServers(site.natsUrls));
   for (const host of site.hosts) await reboot(context, host);
   const unit = site.hosts.length === 1 ? 'disks' : 'machines';
   if (checks.survival()[unit] < 1) throw new Violation(`some objects survive no failed ${unit}`);
