@@ -14,8 +14,6 @@ import { natsNodes, type Config, type NodeConfig } from '../../contracts/config/
 const PROBE_URL = /^\/predastore\/?$/;
 const BUCKET_URL = /^\/predastore(?:[/?]|$)/;
 const CHUNK_URL = /^\/predastore\/[^?]*\/chunks\/chunk\.[\d.]+bin(?:\?|$)/;
-/** The value of `amz-sdk-request` with which AWS's SDKs begin a request that they may repeat. */
-const FIRST_OF_SEVERAL = /^attempt=1(?:; max=(?!1$)\d+)?$/;
 const REFUSAL =
   '<?xml version="1.0" encoding="UTF-8"?>\n<Error><Code>BadGateway</Code>' +
   '<Message>This node cannot serve now. Try another node.</Message></Error>';
@@ -30,9 +28,12 @@ export function hasSpareGate(config: Config, node: NodeConfig): boolean {
 
 /** Whether Viperblock would repeat the request at another gate. */
 export function movesToOtherGate({ method, url = '', headers }: IncomingMessage): boolean {
-  if (method === 'HEAD' && PROBE_URL.test(url)) return true;
+  // AWS's SDKs send `attempt=1; max=3`, and add a `ttl` once a server's clock has been ahead of theirs.
+  const retries = headers['amz-sdk-request']?.toString().split('; ') ?? [];
+  if (!retries.includes('attempt=1')) return false;
+  if (method === 'HEAD') return PROBE_URL.test(url);
   const isRepeatable = method === 'GET' ? BUCKET_URL.test(url) : method === 'PUT' && CHUNK_URL.test(url);
-  return isRepeatable && FIRST_OF_SEVERAL.test(headers['amz-sdk-request']?.toString() ?? '');
+  return isRepeatable && !retries.includes('max=1');
 }
 
 export function sendToOtherGate(response: ServerResponse): void {

@@ -14,7 +14,8 @@ const SILENCE_MS = 60_000;
 jest.setTimeout(180_000);
 let cluster, gates, volume;
 
-const probe = async () => (await gates[0].send({ method: 'HEAD', path: `/${BUCKET}` })).status;
+const PROBE = { method: 'HEAD', path: `/${BUCKET}`, headers: { 'amz-sdk-request': 'attempt=1; max=1' } };
+const probe = async () => (await gates[0].send(PROBE)).status;
 /** A probe fails if the port is closed, or if the node cancels it. */
 const untilProbed = (status) => until(async () => (await probe()) === status, SILENCE_MS);
 const read = (attempt) =>
