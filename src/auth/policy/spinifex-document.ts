@@ -40,9 +40,11 @@ export function openSpinifexDocument(text: string): SpinifexDocument {
   return { Version, Statement: statements.map(presentElements) };
 }
 
+/** Spinifex accepts an empty list as Principal, but the Go version cannot enforce that statement. */
 function presentElements(statement: Json): Json {
-  const isPresent = (value: unknown): boolean => (Array.isArray(value) ? value.length > 0 : value !== null);
+  const isPresent = ([name, value]: readonly [string, unknown]): boolean =>
+    Array.isArray(value) && name !== 'Principal' ? value.length > 0 : value !== null;
   return Object.fromEntries(
-    Object.entries(statement).filter(([name, value]) => STATEMENT_FIELDS.has(name) && isPresent(value)),
+    Object.entries(statement).filter((element) => STATEMENT_FIELDS.has(element[0]) && isPresent(element)),
   );
 }

@@ -61,6 +61,18 @@ test('a policy whose repeated elements Go would merge is refused', () => {
   expect(() => parseSpinifexPolicy(repeated.policy)).toThrow('repeats');
 });
 
+test('an empty list of principals voids an Allow, and the conditions of a Deny', () => {
+  const all = { Effect: 'Allow', Action: '*', Resource: '*' };
+  const never = { ...all, Effect: 'Deny', Condition: { Bool: { 'aws:SecureTransport': false } } };
+  const verdictOf = (...Statement) => {
+    const identity = [parseSpinifexPolicy(JSON.stringify({ Version: '2012-10-17', Statement }))];
+    return authorize({ ...questionOf(CALLERS.user, ...REQUESTS.get), identity });
+  };
+  expect(verdictOf(all, never)).toBe('allow');
+  expect(verdictOf({ ...all, Principal: [] })).toBe('deny');
+  expect(verdictOf(all, { ...never, Principal: [] })).toBe('deny');
+});
+
 test('a Deny of a prefix also covers its versions, although it does not in the Go version', () => {
   const identity = [parseSpinifexPolicy(identities['a Deny of the empty prefix'].policy)];
   const question = questionOf(CALLERS.user, 's3:ListBucketVersions', { Prefix: 'secret/' });
