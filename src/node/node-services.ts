@@ -87,7 +87,6 @@ import { startKms } from '../features/kms/start-kms.ts';
 import { startTraffic } from '../features/traffic/start-traffic.ts';
 import { PositionTokens } from '../s3/watch/position-tokens.ts';
 import type { StatusCache } from '../cluster/health/status-cache.ts';
-import { WEBHOOKS } from '../features/webhooks/webhook-records.ts';
 import type { ClusterTime } from '../cluster/time/cluster-time.ts';
 import type { DeletionGate } from '../objects/deletion-gate.ts';
 import { startHoldReports } from '../cluster/health/hold-reports.ts';
@@ -357,7 +356,7 @@ export class NodeServices {
     { identities: { iam }, opened }: Authorities,
   ): Promise<NodeDoctor> {
     const [settings, clusterKey] = [this.#settings, fingerprintOf(opened.clusterKey)];
-    const stored = { metadata, members: metadata.members, webhooks: metadata.records(WEBHOOKS) };
+    const stored = { metadata, members: metadata.members };
     const sources = {
       settings,
       bus,

@@ -173,7 +173,6 @@ const UNRESTRICTED = {
   everyAccountPrincipals: new Set(),
   configuredPrincipals: new Set(),
   unlimitedPages: { add: () => undefined },
-  validateNotifications: 'with-webhooks',
   webhooks: { arnsFor: () => [] },
 };
 

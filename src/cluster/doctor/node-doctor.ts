@@ -33,8 +33,7 @@ const ROUNDS_PER_SAMPLE = 40;
 
 export interface DoctorSources {
   readonly settings: NodeSettings;
-  readonly members: Pick<MemberTable, 'list' | 'ring' | 'isFinalized'>;
-  readonly webhooks: { list(): readonly unknown[] };
+  readonly members: Pick<MemberTable, 'list' | 'ring'>;
   readonly metadata: UploadSources;
   readonly iam: IamIdentities | undefined;
   readonly disks: { status(): Pick<ReplyOf<'AdminStatus'>, 'disks'> };
@@ -99,7 +98,7 @@ async function checkNode(sources: DoctorSources, machine: MachineChecks, nowMs: 
   const { dayMs } = calendarOf(config.maintenance.lifecycle);
   const uploads = await attempt('uploads', () => checkOldUploads(sources.metadata, nowMs, dayMs));
   const production = [checkMemory(memoryLimitBytes()), ...checkParity(sources)];
-  const all = [...checks, ...production, ...records, ...checkEventTargets(sources), ...policies, ...versions];
+  const all = [...checks, ...production, ...records, ...policies, ...versions];
   return worstFirst([...all, ...uploads, ...sources.proxies.check()]).slice(0, CHECKS_MAX);
 }
 
@@ -112,16 +111,6 @@ function checkParity({ settings, members }: DoctorSources): readonly Check[] {
   const remedy =
     'Add a disk or a machine. If you have chosen the code 1+0, also set one with parity. See docs/guide/deploy.md.';
   return [warning('redundancy', 'New objects get no parity, so they are lost with their disk.', remedy)];
-}
-
-/** `predastore init` sets the value. Other clusters accept what release 0.3.0 did until they set one. */
-function checkEventTargets({ settings, members, webhooks }: DoctorSources): readonly Check[] {
-  const isChosen = settings.config.s3.validateNotifications !== undefined;
-  if (isChosen || !members.isFinalized || webhooks.list().length === 0) return [];
-  const detail = 'Buckets accept SQS and SNS targets that name no webhook, and these receive no events.';
-  const remedy =
-    'To refuse new ones, run `predastore config set s3.validate_notifications with-webhooks` and `predastore restart`. Set "never" instead if programs depend on them.';
-  return [warning('configuration', detail, remedy)];
 }
 
 /** Without a cluster record, a node that was added to the ring may be missing from this node's file. */

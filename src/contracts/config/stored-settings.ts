@@ -20,13 +20,15 @@ export interface Outcome {
   readonly config: Config;
   /** The stored settings that `config` has. */
   readonly applied: StoredSettings;
-  /** For each of the others, the problem and the remedy. Settings of another role are in neither. */
+  /** For each of the others, the problem and the remedy. Unused settings are in neither. */
   readonly refused: ReadonlyMap<string, string>;
 }
 
 export function withStoredSettings(file: Config, node: NodeConfig, stored: StoredSettings = {}): Outcome {
   const refused = new Map<string, string>();
-  const keys = Object.keys(stored).filter((key) => appliesTo(key, node));
+  const keys = Object.keys(stored).filter(
+    (key) => appliesTo(key, node) && settingKey(key)?.scope !== 'unused',
+  );
   const known = keys.filter((key) => settingKey(key)?.scope === 'cluster').sort();
   for (const key of keys.filter((one) => !known.includes(one)))
     refused.set(key, 'The release of this node cannot take it from the cluster. Upgrade the node.');

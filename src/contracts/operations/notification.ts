@@ -45,7 +45,10 @@ const configurations = <Needed extends boolean>(Id: Shape<string, Needed>) => {
     LambdaFunctionConfigurations: list(100, lambda, 'Functions.')
       .element('CloudFunctionConfiguration')
       .optional(),
-    EventBridgeConfiguration: object({}, 'Stored without effect.').optional(),
+    EventBridgeConfiguration: object(
+      {},
+      'It receives nothing, so it needs `SkipDestinationValidation`.',
+    ).optional(),
   };
 };
 
@@ -63,7 +66,7 @@ export const getBucketNotificationConfiguration = operation('GetBucketNotificati
 export const putBucketNotificationConfiguration = operation('PutBucketNotificationConfiguration', {
   kind: 'change',
   about: 'Sets the event notifications of a bucket; an empty configuration disables them.',
-  support: { remark: '[to NATS and webhooks](../guide/events.md); others are refused or only stored' },
+  support: { remark: '[to NATS and webhooks](../guide/events.md); others are refused' },
   http: 'PUT bucket?notification',
   action: 's3:PutBucketNotification',
   errors: BUCKET_RULES_ERRORS,

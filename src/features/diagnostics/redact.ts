@@ -8,7 +8,7 @@ const REDACTED = '[redacted]';
 /** The names of the settings whose texts are shown. Numbers and switches are always shown. */
 const SHOWN = new Set([
   ...['host', 'file', 'region', 'name', 'domain', 'domains', 'transport', 'trust', 'kind', 'queueGroup'],
-  ...['clusterId', 'accountId', 'notices', 'minTlsVersion', 'validateNotifications', 'objectOwnership'],
+  ...['clusterId', 'accountId', 'notices', 'minTlsVersion', 'objectOwnership'],
   ...[
     'signatureV2',
     'pathStyleHosts',

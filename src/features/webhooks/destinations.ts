@@ -20,8 +20,6 @@ const MINIO_ARN = /^arn:minio:sqs:(?<region>[^:]*):(?<name>[^:]+):webhook$/;
 export interface WebhookSource {
   /** Answers from the local view, which has passed the barrier of the request. */
   readonly webhooks: { arnsFor(account: string): readonly string[] };
-  /** `[s3] validate_notifications`. Without it nothing is refused. */
-  readonly validateNotifications: 'always' | 'with-webhooks' | 'never' | undefined;
 }
 
 /** Returns the configuration to store. */
@@ -64,16 +62,12 @@ export function requireReachable(
   notification: NotificationSettings,
   skipsValidation: boolean,
 ): void {
-  const { webhooks, validateNotifications: validation = 'never' } = source;
-  const usable = webhooks.arnsFor(bucket.account);
+  const usable = source.webhooks.arnsFor(bucket.account);
   requireOwnArns(notification, usable);
-  if (skipsValidation || validation === 'never') return;
-  // An ARN of MinIO names a target of the server itself, so it is never a placeholder for a queue elsewhere.
-  const checksAll = validation === 'always' || usable.length > 0;
+  if (skipsValidation) return;
   const stored = unreachableOf(bucket.settings?.notification);
   const added = unreachableOf(notification).find(
-    ({ Id, arn }) =>
-      (checksAll || arn.startsWith('arn:minio:')) && !stored.some((one) => one.Id === Id && one.arn === arn),
+    ({ Id, arn }) => !stored.some((one) => one.Id === Id && one.arn === arn),
   );
   if (added === undefined) return;
   const remedy = remedyOf(

@@ -66,7 +66,6 @@ export function startWebhooks(plan: FeatureContext, runtime: Runtime) {
   } satisfies Feature;
   const destinations = {
     webhooks: admin,
-    validateNotifications: config.s3.validateNotifications,
   };
   return { ...feature, destinations, backlog };
 }

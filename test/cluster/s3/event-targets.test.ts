@@ -1,5 +1,4 @@
-// A cluster that `predastore init` has not set up accepts event targets that receive nothing, as 4a6b62f did,
-// until its operator follows the advice of `doctor`.
+// Event targets that receive nothing are refused, or reported if they stop later.
 
 import { CreateBucketCommand, PutBucketNotificationConfigurationCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
@@ -9,11 +8,12 @@ import { followRemedy, terminalOf } from '../../support/remedies.ts';
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0 });
+  const s3 = 'validate_notifications = "never"';
+  cluster = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0, s3 });
 }, 120_000);
 afterAll(() => cluster?.close());
 
-test('an SQS ARN that names no webhook is refused only after the operator has chosen that', async () => {
+test('an SQS ARN that names no webhook is refused, whatever the setting of earlier releases says', async () => {
   const [Bucket, { accountId }] = ['queued', TEST_CREDENTIALS];
   const addQueue = (name: string) => {
     const QueueArn = `arn:aws:sqs:${TEST_REGION}:${accountId}:${name}`;
@@ -28,12 +28,7 @@ test('an SQS ARN that names no webhook is refused only after the operator has ch
     url: `${cluster.endpoint(1)}/hook`,
     accounts: [accountId],
   });
-  await addQueue('jobs');
-  await followRemedy(terminalOf(cluster), 'doctor', 'To refuse new ones', async ({ run }) => {
-    await run('predastore config set');
-    await run('predastore restart');
-  });
-  await expect(addQueue('more-jobs')).rejects.toMatchObject({ name: 'InvalidArgument' });
+  await expect(addQueue('jobs')).rejects.toMatchObject({ name: 'InvalidArgument' });
 }, 240_000);
 
 test('a bucket whose account may no longer use its webhook is a finding until it may again', async () => {

@@ -32,8 +32,7 @@ const configure = (NotificationConfiguration) =>
 const queue = (QueueArn) => ({ QueueConfigurations: [{ QueueArn, Events }] });
 
 beforeAll(async () => {
-  const s3 = 'validate_notifications = "with-webhooks"';
-  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1, s3 });
+  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1 });
   bus = await cluster.nodeBus();
   const files = await ensureCertificates({
     directory: join(cluster.directory, 'receiver'),

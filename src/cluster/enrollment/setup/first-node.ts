@@ -99,8 +99,8 @@ export async function configFilesOf(
     version: 1,
     region,
     nats: { tls: true },
-    // Stricter than the default, which programs of earlier releases depend on.
-    s3: { validate_notifications: 'with-webhooks' },
+    // The manual adds settings below this heading.
+    s3: {},
     auth: [FIRST_KEY],
   };
   return new Map<string, string | Buffer>([

@@ -135,9 +135,11 @@ const SETTINGS = {
     check: each(ACCOUNT_ID_PATTERN, 'an account id', 'Write twelve digits in quotes.'),
   }),
   validate_notifications: choice(
-    'Whether the store refuses an event target that would receive nothing (docs/reference/notifications.md): "always", "with-webhooks" or "never". If it is not set, no such target is refused.',
+    'Has no effect; accepted for existing files.',
     ['always', 'with-webhooks', 'never'],
-    {},
+    {
+      ignored: 'a new event target that would receive nothing is always refused',
+    },
   ),
   max_snapshot_lock_days: integer('The longest lock that a tenant may set on a snapshot.', {
     min: 0,

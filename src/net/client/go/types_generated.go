@@ -1596,7 +1596,7 @@ type GetBucketNotificationConfigurationOutput struct {
 	QueueConfigurations []QueueConfiguration
 	// Functions.
 	LambdaFunctionConfigurations []LambdaFunctionConfiguration
-	// Stored without effect.
+	// It receives nothing, so it needs `SkipDestinationValidation`.
 	EventBridgeConfiguration *EventBridgeConfiguration
 }
 
@@ -3069,7 +3069,7 @@ type NotificationConfiguration struct {
 	QueueConfigurations []QueueConfiguration `json:",omitzero"`
 	// Functions.
 	LambdaFunctionConfigurations []LambdaFunctionConfiguration `json:",omitzero"`
-	// Stored without effect.
+	// It receives nothing, so it needs `SkipDestinationValidation`.
 	EventBridgeConfiguration *EventBridgeConfiguration `json:",omitzero"`
 }
 

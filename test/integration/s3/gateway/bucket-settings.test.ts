@@ -305,7 +305,7 @@ describe('the default encryption', () => {
 });
 
 describe('notifications', () => {
-  const ARN = 'arn:aws:sqs:eu-central-1:123456789012:queue';
+  const ARN = 'arn:predastore:nats:::events';
   const put = (events: string[], filter?: [string, string], more: object = {}): Promise<unknown> =>
     s3.send(
       new PutBucketNotificationConfigurationCommand({
@@ -352,7 +352,7 @@ describe('notifications', () => {
     expect(await refusal(put(['s3:ObjectEaten:*']))).toBe('400 InvalidArgument');
     expect(await refusal(put(['s3:ObjectCreated:*'], ['infix', 'a']))).toBe('400 InvalidArgument');
     const topic = (Events: Event[]) => ({
-      TopicConfigurations: [{ TopicArn: ARN.replace('sqs', 'sns'), Events }],
+      TopicConfigurations: [{ TopicArn: ARN, Events }],
     });
     expect(await refusal(put(['s3:ObjectCreated:*'], undefined, topic(['s3:ObjectCreated:Put'])))).toBe(
       '400 InvalidArgument',

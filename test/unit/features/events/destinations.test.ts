@@ -63,22 +63,14 @@ test.each([
   expect(await receivers()).toEqual([]);
 });
 
-test.each([
-  ['with-webhooks', [], 'ok'],
-  ['always', [], 'InvalidArgument'],
-  ['never', ['other'], 'ok'],
-  [undefined, ['other'], 'ok'],
-])('validate_notifications = %s with the webhooks %j: %s', async (validateNotifications, names, outcome) => {
-  const { state, put } = await start({ validateNotifications });
-  state.names = names;
-  expect(await put(queue(THUMBS))).toBe(outcome);
-});
-
-test('an ARN of MinIO is refused also where the account has no webhook yet', async () => {
-  const { state, put } = await start({ validateNotifications: 'with-webhooks' });
-  state.names = [];
-  expect(await put(queue('arn:minio:sqs::thumbs:webhook'))).toBe('InvalidArgument');
-});
+test.each([THUMBS, 'arn:minio:sqs::thumbs:webhook'])(
+  '%s is refused also if no webhook exists',
+  async (arn) => {
+    const { state, put } = await start();
+    state.names = [];
+    expect(await put(queue(arn))).toBe('InvalidArgument');
+  },
+);
 
 test('the default events of mc are accepted, but not its reads alone', async () => {
   const { put } = await start();
@@ -90,7 +82,7 @@ test('the default events of mc are accepted, but not its reads alone', async () 
 test('a destination that was stored without effect sends nothing until it gets a new id', async () => {
   const { state, put, get, receivers } = await start();
   state.names = [];
-  await put(queue(THUMBS));
+  await put(queue(THUMBS), { SkipDestinationValidation: true });
   state.names = ['thumbs'];
   expect(await put(await get())).toBe('ok');
   expect(await receivers()).toEqual([]);

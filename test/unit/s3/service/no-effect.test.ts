@@ -49,7 +49,7 @@ const lifecycle = (rule) => [
 ];
 const notification = (NotificationConfiguration) => [
   'PutBucketNotificationConfiguration',
-  { NotificationConfiguration },
+  { NotificationConfiguration, SkipDestinationValidation: true },
 ];
 const queue = (QueueArn, event) => notification({ QueueConfigurations: [{ QueueArn, Events: [event] }] });
 const policy = (Condition, more = {}) => {
