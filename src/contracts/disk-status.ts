@@ -1,7 +1,7 @@
 // Declares how admin operations report a disk.
 
 import { DISK_KINDS } from '../base/core/disk-kind.ts';
-import { counter, integer, list, object, oneOf, text } from './shape.ts';
+import { counter, flag, integer, list, object, oneOf, text } from './shape.ts';
 
 const bytes = (about: string) => integer(Number.MAX_SAFE_INTEGER, about);
 
@@ -76,3 +76,15 @@ export const mirrorsStatus = object(
 );
 
 export type MirrorsStatus = typeof mirrorsStatus.fitting;
+
+export const sealedConfigStatus = object(
+  {
+    disks: list(65_535, integer([1, 65_535]), 'The disks whose copy is current.'),
+    separate: integer(65_535, 'On how many file systems they are, other than that of the configuration.'),
+    writing: flag('A disk is about to get its copy.'),
+    problem: text(1024, 'Why a disk has no current copy.').optional(),
+  },
+  "The copies of its configuration and keys, sealed under the administrator's secret.",
+);
+
+export type SealedConfigStatus = typeof sealedConfigStatus.fitting;

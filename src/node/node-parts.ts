@@ -50,6 +50,7 @@ import { natsServers } from '../cluster/nats-server/stream-replicas.ts';
 import { startTransport } from '../storage/start-storage.ts';
 import { createScheduler } from '../cluster/background-load.ts';
 import { earlierDataSearch, startDisks } from '../cluster/disks/start-disks.ts';
+import { configOriginOf } from '../cluster/enrollment/config-snapshot.ts';
 import { mayHoldShards } from '../storage/disks/stored-disks.ts';
 import { startUsageGauges } from '../metadata/quota/usage-gauges.ts';
 import { checksOfStorageNode, checksThroughPeers } from '../features/spinifex/admin-port/host-checks.ts';
@@ -417,12 +418,13 @@ export class NodeParts {
     );
     await checkClusterKey(this.#directory, keys, metadata);
     const scheduler = createScheduler(config, this.#runtime);
-    const disks = await this.#parts.run('segments', () =>
+    const disks = await this.#parts.run('segments', async () =>
       startDisks(
         {
           ...this.#settings,
           directory: this.#directory,
           keys,
+          configOrigin: await configOriginOf(this.#settings, keys),
           weights: this.#weights,
           scheduler,
           metadata,

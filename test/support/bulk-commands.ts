@@ -40,6 +40,7 @@ export const BULK_WITH_APPLY = ['recover'];
 
 /** The commands that seem to need a dry run, and why they have none. */
 export const BULK_EXEMPT: Readonly<Record<string, string>> = {
+  'recover config': 'it replaces no file',
   'account remove': 'it refuses an account that owns anything',
   'user remove': 'the buckets of the user stay',
   'bucket fork': 'it writes only to the bucket that it creates',

@@ -9,7 +9,7 @@ export const WITHOUT_CONNECTION = {
   'It needs no cluster.': ['keygen', 'version', 'completion'],
   'It manages the node of this machine.': ['init', 'join', 'reset'],
   'It manages a development cluster.': ['dev', 'dev up', 'dev down', 'dev clean', 'dev certs'],
-  'It reads the disks of stopped nodes.': ['recover'],
+  'It reads the disks of stopped nodes.': ['recover', 'recover config'],
 };
 
 /** The paths that have the selectors, but at which a test cannot see the servers, by the reason. */

@@ -293,7 +293,7 @@ export const EXEMPT: Readonly<Record<string, string>> = {
   'It cannot be undone, as its help says.': 'snapshot lock, upgrade finalize, clock confirm',
   'It starts work, or is a step of a procedure.': `tasks start, restart, class apply, replication retry,
     replication verify, node retire, node replace, node drain, node remove, node accept, node start-alone,
-    disk drain, disk remove, disk replace, metadata add, metadata move, metadata remove, recover,
+    disk drain, disk remove, disk replace, metadata add, metadata move, metadata remove, recover, recover config,
     recover complete, recover abort, recover accept, recovery complete, recovery abort, recovery accept`,
   'It replaces a placement only when it cancels a drain, with the code of node set.': 'node add',
   'It records where the machines are now, and prints each earlier address.': 'node set-addresses',

@@ -60,6 +60,7 @@ export const TASK_STOPS = {
     'backup-failing': 'A backup cannot be written.',
     'task-disabled': 'A setting disables it.',
   },
+  'sealing the configuration': { ...THROWS, 'keys-not-sealed': 'A copy cannot be written.' },
   'keeping the metadata on the disks': {
     ...THROWS_OR_RETRIES,
     'mirror-failed': 'A mirror cannot be written.',

@@ -16,6 +16,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
+import { SealedCopies, type SealedCopiesParts } from './sealed-config/sealed-copies.ts';
 import { WaitingBytes } from './waiting-bytes.ts';
 import { clusterLink, type ClusterLinkParts } from './cluster-link.ts';
 import { configuredDiskPath, configuredPathOf } from '../../storage/disks/configured-disk.ts';
@@ -25,6 +26,7 @@ import { startDiskMetadata, type DiskMetadata, type DiskMetadataPlan } from './d
 import { clusterFingerprint } from '../../storage/disks/disk-records.ts';
 import {
   disksStatusWithRoom,
+  isDrained,
   isOnFullDisk,
   kindSpace,
   type DisksStatus,
@@ -53,6 +55,7 @@ export interface DisksPlan
   extends Pick<NodeSettings, 'config' | 'node' | 'namedDisks'>, Pick<DiskMetadataPlan, 'scannedDisks'> {
   readonly directory: DataDirectory;
   readonly keys: NodeKeys;
+  readonly configOrigin: SealedCopiesParts['origin'];
   readonly weights: CapacityPublisher;
   readonly metadata: MetadataPlane;
   readonly layout: ClusterLayout;
@@ -69,7 +72,10 @@ interface ConnectedParts extends ClusterLinkParts {
 export interface RunningDisks {
   readonly store: ShardStore;
   readonly status: () => DisksStatus &
-    Pick<ReplyOf<'AdminStatus'>, 'room_bytes' | 'full_disks' | 'metadata_mirrors' | 'foreign_shards'>;
+    Pick<
+      ReplyOf<'AdminStatus'>,
+      'room_bytes' | 'full_disks' | 'metadata_mirrors' | 'sealed_config' | 'foreign_shards'
+    >;
   readonly spaceOf: (pool: Pool) => KindSpace;
   readonly held: DiskMetadata['histories'];
   readonly scrubMirrors: DiskMetadata['mirrors']['scrub'];
@@ -104,19 +110,10 @@ export function earlierDataSearch(
 }
 
 export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<RunningDisks> {
-  const { config, node, directory, keys, scheduler } = plan;
+  const { node, directory, keys, scheduler } = plan;
   const { members } = plan.metadata;
   const own = { ...runtime, logger: runtime.logger.child({ part: 'segments' }) };
-  const storeOptions = {
-    metrics: runtime.metrics,
-    accounts: spaceAccountsOf(runtime),
-    cpuUtilization,
-    compaction: config.compaction,
-    overlapsSyncs: () => members.clusterVersion >= VERSION_5,
-    takePageCache: pageCacheBudget(runtime.clock, memoryLimitBytes() * CACHED_BURST_SHARE, cpuUtilization),
-    ...(!config.segments.directWrites && { directBytesMin: Infinity }),
-    watermarks: config.watermark,
-  };
+  const storeOptions = storeOptionsOf(plan, runtime);
   const owner = { cluster: clusterFingerprint(keys.clusterKey), node: node.id };
   const configuredPath = await configuredDiskPath(node, directory);
   let connected: ConnectedParts | undefined;
@@ -143,13 +140,15 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     throw error;
   });
   const { histories, mirrors } = carried;
-  const measurements = startMeasurements(plan, disks, mirrors, runtime);
+  const sealed = sealedCopiesOn(disks, plan, own);
+  const tasks = [...startMeasurements(plan, disks, mirrors, runtime), sealed.start()];
   const unwatch = members.onChange(() => void disks.storeDetectedKinds());
   return {
     store: disks.store,
     status: () => ({
       ...disksStatusWithRoom(disks),
       ...(mirrors.status && { metadata_mirrors: mirrors.status }),
+      sealed_config: sealed.status,
       ...(connected?.maintenance.report.orphans.held === OLDER_THAN_STREAM && { foreign_shards: true }),
     }),
     spaceOf: ({ kind }) => kindSpace(disks, kind),
@@ -167,7 +166,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     },
     stop: async () => {
       unwatch();
-      await Promise.all(measurements.map((task) => task.stop()));
+      await Promise.all(tasks.map((task) => task.stop()));
       await carried.stop();
       await disks.store.close();
     },
@@ -185,6 +184,33 @@ function admissionOf(
     const recordChoice = await checkAddition(parts, { place: space && { id, space }, parity });
     return recordChoice();
   };
+}
+
+function storeOptionsOf({ config, metadata }: DisksPlan, runtime: Runtime): NodeDisksPlan['storeOptions'] {
+  const { members } = metadata;
+  return {
+    metrics: runtime.metrics,
+    accounts: spaceAccountsOf(runtime),
+    cpuUtilization,
+    compaction: config.compaction,
+    overlapsSyncs: () => members.clusterVersion >= VERSION_5,
+    takePageCache: pageCacheBudget(runtime.clock, memoryLimitBytes() * CACHED_BURST_SHARE, cpuUtilization),
+    ...(!config.segments.directWrites && { directBytesMin: Infinity }),
+    watermarks: config.watermark,
+  };
+}
+
+function sealedCopiesOn(
+  disks: NodeDisks,
+  { configOrigin: origin }: DisksPlan,
+  runtime: Runtime,
+): SealedCopies {
+  return new SealedCopies({
+    ...runtime,
+    origin,
+    disks: () => disks.all,
+    isDrained: (disk) => isDrained(disk, disks),
+  });
 }
 
 function reclaimConditions(

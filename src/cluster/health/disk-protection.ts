@@ -1,5 +1,6 @@
 // Says what the disks of the nodes mean for the verdict: which have failed or are held, and how many may
-// fail where the metadata depends on mirrors (disks/mirror/).
+// fail where the metadata depends on mirrors (disks/mirror/), and the keys on sealed copies
+// (disks/sealed-config/).
 
 import { sumOf } from '../../base/core/amounts.ts';
 import { HOLD_REMEDY } from '../../contracts/disk-status.ts';
@@ -41,6 +42,13 @@ const finding = declareFindings({
     remedy: 'Keep a backup of the metadata elsewhere until then.',
     check: 'redundancy',
   },
+  'keys-not-sealed': {
+    severity: 'advice',
+    meaning: 'The encryption key would be lost with a disk whose loss the objects survive.',
+    remedy:
+      'Keep a copy of /etc/predastore elsewhere, or remove the cause: see docs/reference/disk-states.md.',
+    check: 'redundancy',
+  },
   'drain-stalled': {
     severity: 'advice',
     meaning: 'Shards cannot leave a disk that is being drained.',
@@ -74,9 +82,12 @@ export function diskFaultsOf({ id, status }: NodeObservation): readonly Detectio
 
 /** Conditions that resolve without an operator. */
 export function unfinishedMirrorsOf({ id, status }: NodeObservation): readonly Detection[] {
-  return status?.metadata_mirrors?.state === 'writing'
-    ? [general('catching-up', [id], `The metadata mirror of node ${id} is not up to date yet.`)]
-    : [];
+  return detected(
+    status?.metadata_mirrors?.state === 'writing' &&
+      general('catching-up', [id], `The metadata mirror of node ${id} is not up to date yet.`),
+    status?.sealed_config?.writing === true &&
+      general('catching-up', [id], `Node ${id} has not sealed its keys on all of its disks yet.`),
+  );
 }
 
 interface StoredShards {
@@ -103,7 +114,7 @@ export function diskFailureLimits(
       : 'Some nodes hold several shards of an object on separate disks';
   const doubts = doubtsOf(states).map((text) => general('layout', [], text));
   // One copy has to remain.
-  const spareCopies = metadataCopies(holders, members) - 1;
+  const spareCopies = copiesOf(holders, members, 'metadata_mirrors') - 1;
   if (spareCopies < disks) {
     const exposed =
       spareCopies === 0
@@ -115,7 +126,12 @@ export function diskFailureLimits(
   const survived = [counted(disks, 'failed disk'), counted(nodes, 'failed node')].join(
     disks > nodes ? ' but ' : ' and ',
   );
-  return [general('layout', [], `${layout}, so objects survive ${survived}.`)];
+  if (copiesOf(holders, members, 'sealed_config') - 1 >= disks)
+    return [general('layout', [], `${layout}, so objects survive ${survived}.`)];
+  const problem = holders.flatMap(({ status }) => status?.sealed_config?.problem ?? [])[0];
+  const cause = `too few disks have a sealed copy of the encryption key${problem === undefined ? '' : ` (${problem})`}`;
+  const proviso = `With your own copy of the keys and the configuration off this machine, objects would survive ${survived}`;
+  return [finding('keys-not-sealed', [], `${layout}, but ${cause}. ${proviso}.`)];
 }
 
 /** The reports do not say how many shards of one object a node lacks. */
@@ -132,12 +148,16 @@ function hasSharedFileSystem({ status }: NodeObservation): boolean {
   return sumOf(status?.disks ?? [], (disk) => disk.capacity_bytes) > (status?.capacity_bytes ?? Infinity);
 }
 
-/** A lower bound: the nodes of one machine may keep their views, and their mirrors, on the same disks. */
-function metadataCopies(holders: readonly NodeObservation[], members: Members): number {
+/** A lower bound: the nodes of one machine may keep their originals, and their copies, on the same disks. */
+function copiesOf(
+  holders: readonly NodeObservation[],
+  members: Members,
+  kind: 'metadata_mirrors' | 'sealed_config',
+): number {
   const hosts = new Map(members.map(({ node, address }) => [node, address.replace(/:\d+$/, '')]));
   const copies = new Map<string | undefined, number>();
   for (const { id, status } of holders) {
-    const own = 1 + (status?.metadata_mirrors?.separate ?? 0);
+    const own = 1 + (status?.[kind]?.separate ?? 0);
     copies.set(hosts.get(id), Math.max(own, copies.get(hosts.get(id)) ?? 0));
   }
   return sumOf([...copies.values()], (count) => count);
@@ -147,8 +167,9 @@ function metadataCopies(holders: readonly NodeObservation[], members: Members): 
 export function mirrorLimits(holders: readonly NodeObservation[]): readonly Detection[] {
   const states = holders.flatMap(({ status }) => status?.metadata_mirrors?.state ?? []);
   const finalize = 'No other disk mirrors the metadata until you run "predastore upgrade finalize".';
-  const key =
-    'Keep a copy of the encryption key and the configuration (/etc/predastore) off this machine. No disk can be read without the key.';
+  const key = holders.some(({ status }) => (status?.sealed_config?.separate ?? 0) > 0)
+    ? "Keep the administrator's secret off this machine. It opens the copies of the encryption key on the disks."
+    : 'Keep a copy of the encryption key and the configuration (/etc/predastore) off this machine. No disk can be read without the key.';
   return detected(
     states.includes('awaits-finalize') && finding('mirror-awaits-upgrade', [], finalize),
     holders.length === 1 && states.length > 0 && general('layout', [], key),

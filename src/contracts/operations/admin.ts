@@ -4,7 +4,7 @@ import { namedActions } from '../admin-actions.ts';
 import { operation } from '../declaration.ts';
 import { SHARDS_MAX, TRAFFIC_SAMPLES_MAX } from '../../base/core/limits.ts';
 import { capacityFields, classHealths, classStatuses } from '../class-status.ts';
-import { diskStatus, mirrorsStatus } from '../disk-status.ts';
+import { diskStatus, mirrorsStatus, sealedConfigStatus } from '../disk-status.ts';
 import { metadataPace, shardPeers } from '../pace-status.ts';
 import { blockedPorts, unreachableNodes, unreachablePorts } from '../peer-ports.ts';
 import { reencodingStatus } from '../reencoding-status.ts';
@@ -103,6 +103,7 @@ export const adminStatus = operation('AdminStatus', {
     full_disks: counter('Its active disks that are full; absent if there are none.').optional(),
     disks: list(65_535, diskStatus, 'Its disks.').optional(),
     metadata_mirrors: mirrorsStatus.optional(),
+    sealed_config: sealedConfigStatus.optional(),
     foreign_shards: flag('It keeps unreferenced shards that are older than the metadata stream.').optional(),
     certificate_expires: text(
       64,

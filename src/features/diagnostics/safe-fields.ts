@@ -30,6 +30,7 @@ const NODE_STATUS = fields(
     deletion_holds: fields('cause steps only_delays summary reason remedy'),
     replication: fields('state oldest failed_versions held_buckets'),
     metadata_mirrors: fields('state disks separate problem'),
+    sealed_config: fields('disks separate writing problem'),
     storage_classes:
       fields(`name disk_kind data_shards parity_shards write_floor overflow pending capacity_bytes used_bytes
   free_bytes room_bytes active_disks full_disks lowest_parity node_failures_tolerated

@@ -136,6 +136,10 @@ function fileSystemOf(
   };
 }
 
+export function isDrained(disk: Disk, node: NodeDisks): boolean {
+  return stateOf(disk, node) === 'drained';
+}
+
 function stateOf(disk: Disk, node: NodeDisks): DiskStatus['state'] {
   if (disk.store === undefined) return 'failed';
   if (disk.entry.state === 'draining') return isEmptied(disk, node) ? 'drained' : 'draining';

@@ -35,7 +35,7 @@ import { NODE } from './declarations/node.ts';
 import { CP, GET, LS, PUT, RM, STAT } from './declarations/objects.ts';
 import { OIDC } from './declarations/oidc.ts';
 import { COMPLETION, VERSION } from './declarations/program.ts';
-import { RECOVER } from './declarations/recover.ts';
+import { RECOVER, RECOVER_CONFIG } from './declarations/recover.ts';
 import { RECOVERY } from './declarations/recovery.ts';
 import { REPLICATION, REPLICATION_SITE } from './declarations/replication.ts';
 import { ROLE, SESSION } from './declarations/role.ts';
@@ -133,6 +133,10 @@ export const COMMANDS: Readonly<Record<string, Runnable>> = {
   webhook: command(WEBHOOK, async () => (await import('./commands/webhook.ts')).webhook),
   lost: command(LOST, async () => (await import('./commands/lost.ts')).lost),
   recover: command(RECOVER, async () => (await import('./recover/recover.ts')).recover),
+  'recover config': command(
+    RECOVER_CONFIG,
+    async () => (await import('./recover/recover-config.ts')).recoverConfig,
+  ),
   'recover status': recoveryStep('status'),
   'recover complete': recoveryStep('complete'),
   'recover abort': recoveryStep('abort'),

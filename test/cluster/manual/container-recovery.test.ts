@@ -16,7 +16,8 @@ import { reserveNetwork } from '../../support/reservations.ts';
 import { until } from '../../support/until.ts';
 
 const LIMIT_MS = 240_000;
-const SECRET = 'first-secret-0123456789';
+/** It is too weak to seal the keys. */
+const WEAK_SECRET = 'first-secret-0123456789';
 const ENGINE = resolve('test/support/containers/engine.sh');
 const asUser = process.getuid() === 0 ? [] : ['--map-root-user'];
 const canMount =
@@ -36,6 +37,7 @@ let functions: string;
 let names: string[];
 let objects: Map<string, Buffer>;
 let ca: Buffer;
+let secret: string;
 
 const path = (...parts: string[]) => join(directory, ...parts);
 const logOf = (name: string) => fs.readFileSync(path(name, 'log'), 'utf8');
@@ -62,14 +64,14 @@ function empty(name: string, ...volumes: string[]): void {
 
 function define(name: string, more: string[] = []): void {
   const own = [`PREDASTORE_ADDRESS=${addressOf(name)}`, `PREDASTORE_HOST=${addressOf(name)}`];
-  const key = ['PREDASTORE_ACCESS_KEY_ID=admin', `PREDASTORE_SECRET_ACCESS_KEY=${SECRET}`];
+  const key = ['PREDASTORE_ACCESS_KEY_ID=admin', `PREDASTORE_SECRET_ACCESS_KEY=${secret}`];
   const store = ['PREDASTORE_BUCKETS=photos', 'PREDASTORE_DISKS=/mnt/big'];
   empty(name, 'data', 'big');
   fs.writeFileSync(path(name, 'env'), `${[...image, ...own, ...key, ...store, ...more].join('\n')}\n`);
 }
 
 function client() {
-  const credentials = { accessKeyId: 'admin', secretAccessKey: SECRET };
+  const credentials = { accessKeyId: 'admin', secretAccessKey: secret };
   return sdkClientOf(ca, {
     endpoint: `https://${addressOf(names[0])}:8443`,
     region: 'us-east-1',
@@ -100,6 +102,7 @@ async function acceptAndRead(): Promise<void> {
 beforeEach(async () => {
   directory = fs.mkdtempSync(join(tmpdir(), 'predastore-engine-'));
   objects = new Map();
+  secret = WEAK_SECRET;
   image = [
     `PATH=${resolve('bin')}:${dirname(process.execPath)}:/usr/bin:/bin`,
     `NATS_SERVER_BIN=${await natsServerPath()}`,
@@ -147,6 +150,17 @@ afterEach(async () => {
     // The engine restarts it, and it must not come up as an empty store.
     await run('start_node');
     await untilLogged('container', 'If its disk was lost, run `predastore recover`');
+    await run(RECOVER_DISK);
+    await acceptAndRead();
+  });
+
+  test('a random secret in the variables brings the keys back from the second volume', async () => {
+    secret = '7c1e94b0d2f6a8351e0b47c9d3a5f2688b4d1e07';
+    await start('With Docker');
+    await run('stop_node');
+    empty('container', 'data');
+    await run('start_node');
+    await expectRefusal(/`predastore recover --disk \/mnt\/big`/);
     await run(RECOVER_DISK);
     await acceptAndRead();
   });

@@ -44,7 +44,7 @@ afterAll(async () => {
   await rm(disk, { recursive: true, force: true });
 });
 
-test('the verdict promises the loss of a disk on another file system, and asks for a copy of the key', async () => {
+test('the verdict promises the loss of a disk on another file system, and asks to keep the secret', async () => {
   const reasons = (await untilHealth(({ state }) => state === 'healthy')).reasons.join(' ');
   const isSeparate = (await stat(disk)).dev !== (await stat(machine.nodeDir)).dev;
   expect(reasons).toContain(isSeparate ? 'objects survive 1 failed disk' : 'share a file system');

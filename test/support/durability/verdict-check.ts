@@ -16,7 +16,7 @@ export const SETTLED_MS = 45_000;
 /** The count of lost objects is renewed within this time. */
 const COUNTED_WITHIN_MS = 10 * 60_000;
 /** The verdict states this only in words. */
-const DISKS_CLAIM = /objects survive (\d+) failed disk/;
+const DISKS_CLAIM = /objects (?:would )?survive (\d+) failed disk/;
 const AWAITS_SHARDS = /^status .*--(caught-up|wait)|^node (replace|retire) .*--force/;
 const AWAITS_MOVES = /^(?:rs set|class apply (\w+)) .*--wait/;
 

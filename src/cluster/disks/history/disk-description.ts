@@ -12,6 +12,7 @@ import { ifExists } from '../../../base/platform/if-exists.ts';
 import type { Random } from '../../../base/platform/random.ts';
 import { DiskCipher } from '../../../storage/disks/disk-cipher.ts';
 import { isDiskList, parseRecord, recordText, type DiskList } from '../../../storage/disks/disk-records.ts';
+import { replaceOnDisk } from '../../../storage/disks/replace-on-disk.ts';
 
 export const DESCRIPTION_FILE = 'description.json';
 /** A description is written within this time of a change of the view. */
@@ -69,23 +70,12 @@ export async function readDescription(diskPath: string): Promise<DiskDescription
 }
 
 /** Replaces the description atomically and durably. */
-export async function writeDescription(
+export function writeDescription(
   files: Files,
   diskPath: string,
   description: DiskDescription,
 ): Promise<void> {
-  const path = join(diskPath, DESCRIPTION_FILE);
-  const temporary = `${path}.new`;
-  await ifExists(files.unlink(temporary));
-  const file = await files.open(temporary, 'create');
-  try {
-    await file.pwrite(Buffer.from(recordText(description)), 0);
-    await file.datasync();
-  } finally {
-    await file.close();
-  }
-  await files.rename(temporary, path);
-  await files.syncDirectory(diskPath);
+  return replaceOnDisk(files, join(diskPath, DESCRIPTION_FILE), Buffer.from(recordText(description)));
 }
 
 export function encryptNodeKey(pem: Uint8Array, cipher: DiskCipher, random: Random): string {

@@ -6,6 +6,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { nodeId } from '../../../base/core/ids.ts';
+import { systemFiles } from '../../../base/platform/files.ts';
 import { loadMasterKey } from '../../../base/platform/master-key.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
 import {
@@ -14,6 +15,11 @@ import {
   type DiskDescription,
 } from '../../../cluster/disks/history/disk-description.ts';
 import { mountedDisksOf } from '../../../cluster/disks/history/earlier-data.ts';
+import {
+  ConfigSeal,
+  readSealed,
+  type ConfigFile,
+} from '../../../cluster/disks/sealed-config/sealed-format.ts';
 import { NODE_FILES, SYSTEM_DIRECTORIES } from '../../../cluster/enrollment/installed-node.ts';
 import { configFilesOf, DEFAULT_NODE } from '../../../cluster/enrollment/setup/first-node.ts';
 import type { NodeSetup } from '../../../cluster/enrollment/setup/node-setup.ts';
@@ -22,6 +28,7 @@ import { clusterFingerprint, LABEL_FILE } from '../../../storage/disks/disk-reco
 import { errorCodeOf } from '../../../base/core/errors.ts';
 import { misuse } from '../command.ts';
 import { shellWord } from '../commands/shell-lines.ts';
+import { firstConflict } from '../recover/recover-config.ts';
 import type { SetupVariables } from './variables.ts';
 import { MINIO_VOLUME, type Volume } from './volume-location.ts';
 
@@ -44,7 +51,7 @@ export async function survivingDisks(
   return [SYSTEM_DIRECTORIES.data, MINIO_VOLUME].includes(path) ? mountedDisksOf(undefined) : [];
 }
 
-/** Throws `invalid-config`, and writes nothing, unless the disks are of one node and its key is present. */
+/** Throws `invalid-config`, and writes nothing, unless the disks are of one node and its key can be had. */
 export async function restoreConfig(
   setup: NodeSetup,
   variables: SetupVariables,
@@ -64,9 +71,18 @@ export async function restoreConfig(
   const machine = layout?.machines.find(({ id }) => id === descriptions[0]?.node);
   if (layout === undefined || machine === undefined)
     throw refusal(`no ${DESCRIPTION_FILE} there names the node and its cluster`, `Restore ${ofCopy}`);
+  const sealed = await sealedFilesOn(disks, variables, configDirectory);
+  if (sealed !== undefined) {
+    await setup.begin();
+    return setup.writeConfig(nodeId(machine.id), new Map(sealed.map(({ name, content }) => [name, content])));
+  }
   const keyFile = variables.encryptionKeyFile ?? setup.path(NODE_FILES.encryptionKey);
   const keyRemedy = `Restore the key of that node as ${keyFile}, or ${ofCopy}`;
-  if (!existsSync(keyFile)) throw refusal('a new encryption key would not open it', keyRemedy);
+  if (!existsSync(keyFile))
+    throw refusal(
+      'a new encryption key would not open it',
+      `PREDASTORE_SECRET_ACCESS_KEY opens no sealed copy of the key there. ${keyRemedy}`,
+    );
   const key = await loadMasterKey(keyFile);
   if (!descriptions.some(({ cluster }) => cluster === clusterFingerprint(key)))
     throw refusal(`${keyFile} is not the key of its cluster`, keyRemedy);
@@ -80,6 +96,27 @@ export async function restoreConfig(
   const files = await configFilesOf(node, variables.region?.text ?? DEFAULT_NODE.region, key, systemRandom);
   await setup.begin();
   await setup.writeConfig(nodeId(machine.id), files);
+}
+
+/** The files of the first copy that the secret opens. A key that the operator has restored goes first. */
+async function sealedFilesOn(
+  disks: readonly string[],
+  { key }: SetupVariables,
+  configDirectory: string,
+): Promise<readonly ConfigFile[] | undefined> {
+  if (key === undefined) return undefined;
+  const seal = new ConfigSeal(key.secret);
+  for (const disk of disks) {
+    const sealed = await readSealed(systemFiles, disk);
+    const files = sealed && (await seal.open(sealed));
+    if (typeof files !== 'object') continue;
+    if ((await firstConflict(configDirectory, files.filter(isKey))) === undefined) return files;
+  }
+  return undefined;
+}
+
+function isKey({ name }: ConfigFile): boolean {
+  return name.endsWith('.key');
 }
 
 /** What to do once `restoreConfig` has succeeded. */

@@ -30,6 +30,20 @@ export const RECOVER = {
   details: `Without a subcommand, it recovers a node from its disks, peers and backups; without --apply it
 only prints the plan. Stop the node, or every node if the cluster does not serve. Run this on each, repeat it
 with --apply, and start them. It deletes nothing. If it is interrupted, repeat it. CLUSTER is the configuration
-file of the nodes (PREDASTORE_CONFIG). The subcommands are those of \`predastore recovery\`, and need running
-nodes.`,
+file of the nodes (PREDASTORE_CONFIG). If that file is lost, run \`predastore recover config\` first. The other
+subcommands are those of \`predastore recovery\`, and need running nodes.`,
+} as const;
+
+export const RECOVER_CONFIG = {
+  args: 'PATH',
+  summary: 'restore the configuration and the keys from a surviving disk',
+  options: {
+    '--secret-file FILE': "file with the administrator's secret, mode 0600; default: standard input",
+    '--config-dir DIR':
+      'where the node had its configuration; default /etc/predastore (PREDASTORE_CONFIG_DIR)',
+    ...JSON_OPTION,
+  },
+  details: `PATH is the directory of a disk of the node, such as /mnt/disk2/predastore. Each disk has a copy of the
+configuration directory, sealed under the administrator's secret. The command replaces no file. If it is
+interrupted, repeat it.`,
 } as const;

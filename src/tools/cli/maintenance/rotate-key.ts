@@ -38,6 +38,7 @@ import {
   setVariables,
   type KeyedNode,
 } from './replace-keys.ts';
+import { resealConfig } from './reseal-config.ts';
 
 /** The time limit for a running node. It writes only one small file, but its disk may be busy. */
 const ANSWER_LIMIT_MS = 30_000;
@@ -48,6 +49,8 @@ const FILE_FLAGS: readonly Flag[] = [
   'cluster-key-file',
   'previous-encryption-key-file',
 ];
+const NEW_SECRET =
+  'Keep the new secret in admin.secret off this machine. Only it opens the copies of the keys on the disks.';
 const REVIEW = [
   'What the holder of the old key has added stays valid. When the cluster runs, review its roles, OIDC',
   'providers, policies and nodes, with the commands in docs/guide/key-rotation.md.',
@@ -119,6 +122,7 @@ async function installEncryptionKey(node: KeyedNode, masterKey: Buffer): Promise
   // Without an environment file, this command also has to make the node switch.
   if (node.installed === undefined) await pidToSignal(node);
   const kept = await replaceEncryptionKey(node, masterKey);
+  await resealConfig(node);
   if (node.installed !== undefined)
     return { outcome: placedText(node.settings.encryptionKeyFile, kept), notes: ['Restart the node.'] };
   const files = node.files.filter(({ path }) => path !== node.settings.encryptionKeyFile);
@@ -135,7 +139,8 @@ async function installClusterKey(node: KeyedNode, clusterKey: Buffer): Promise<R
       'the node is running, and nodes with different cluster keys refuse each other. Stop all nodes.',
     );
   const { kept, isChange } = await replaceClusterKey(node, clusterKey);
-  const notes = isChange ? ['Start the nodes when all of them have the key.', ...REVIEW] : [];
+  await resealConfig(node);
+  const notes = isChange ? [NEW_SECRET, 'Start the nodes when all of them have the key.', ...REVIEW] : [];
   return { outcome: placedText(node.keys.clusterKeyFile, kept), notes };
 }
 
@@ -152,6 +157,7 @@ async function finish(node: KeyedNode): Promise<Result> {
   if (!isSwitched && installed !== undefined && settings.clusterKeyFile !== undefined)
     // An operator who copies key files by hand may overwrite the cluster key at the next rotation.
     await ifExists(keepKey(settings.encryptionKeyFile, 'cluster', keys.clusterKey), ['EACCES', 'EROFS']);
+  if (!isSwitched) await resealConfig(node);
   const outcome = isSwitched ? 'the key is in use already.' : await rotateNode(node);
   if (skipped.length > 0)
     printMessage('Keep the previous key, and run this command again when all disks are back.');

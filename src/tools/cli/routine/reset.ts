@@ -21,6 +21,7 @@ import { ifExists } from '../../../base/platform/if-exists.ts';
 import { silentLogger } from '../../../base/platform/log.ts';
 import { DESCRIPTION_FILE } from '../../../cluster/disks/history/disk-description.ts';
 import { MIRROR_FILE } from '../../../cluster/disks/mirror/mirror-format.ts';
+import { SEALED_FILE } from '../../../cluster/disks/sealed-config/sealed-format.ts';
 import {
   candidateDirectories,
   findInstalledNode,
@@ -73,7 +74,7 @@ const STOP_MS_MAX = 60_000;
 /** What a node writes on a disk, in the order of deletion. The label comes last. */
 const DISK_ENTRIES = [
   ...[SEGMENTS_DIRECTORY, INDEX_DIRECTORY, KEYS_DIRECTORY, STATE_FILE],
-  ...[PROBE_FILE, MIRROR_FILE, DESCRIPTION_FILE, LABEL_FILE],
+  ...[PROBE_FILE, MIRROR_FILE, SEALED_FILE, DESCRIPTION_FILE, LABEL_FILE],
 ];
 const SETUP_VARIABLES = [
   'PREDASTORE_NODE',

@@ -130,7 +130,18 @@ const REFUSED = ['rs pause --wait'];
  * each option.
  */
 const NOT_RUN = [
-  ...['init', 'join', 'reset', 'recover', 'keygen', 'client-key', 'env', 'ca', 'nats-users'],
+  ...[
+    'init',
+    'join',
+    'reset',
+    'recover',
+    'recover config',
+    'keygen',
+    'client-key',
+    'env',
+    'ca',
+    'nats-users',
+  ],
   ...['dev', 'dev up', 'dev down', 'dev clean', 'dev certs', 'node set-addresses', 'node start-alone'],
   ...[
     'config check',

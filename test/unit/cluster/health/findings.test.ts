@@ -159,6 +159,13 @@ const CASES = Object.entries({
     ['lower-parity', first({ lowest_parity: 0, reencoding: { state: 'running' } })],
     ['space-unusable', first({ ...LARGE, disks: [{ ...DISK, ...LARGE }] })],
     ['mirror-awaits-upgrade', first({ metadata_mirrors: { state: 'awaits-finalize' } })],
+    [
+      'keys-not-sealed',
+      {
+        all: { node_failures_tolerated: 0, metadata_mirrors: { state: 'current', separate: 1 } },
+        isOneMachine: true,
+      },
+    ],
     ['drain-stalled', disk({ state: 'draining', problem: 'no room' })],
     ['link-slow', first({ shard_peers: [peer(2, 90), peer(3, 1)] })],
     ['disk-slow', first({ metadata_pace: { slow_disk: true, sync_ms: 90, peer_sync_ms: 1 } })],
@@ -207,7 +214,7 @@ function scriptedCluster(fault) {
     node,
     state: 'active',
     domain: domains[node - 1] ?? '',
-    address: `host${node}:9`,
+    address: `host${fault.isOneMachine ? 1 : node}:9`,
   }));
   const membership = { source: 'configuration', epoch: 1, changed: '', nodes, gateways };
   const changed = (id, base, fields) => {

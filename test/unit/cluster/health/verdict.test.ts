@@ -231,7 +231,10 @@ test('the verdict says when writes tolerate fewer failures than reads', () => {
 });
 
 describe('with several disks', () => {
-  const alone = { metadata_replicas: 1, metadata_replicas_following: 1, metadata_nodes: [1] };
+  const alone = {
+    ...{ metadata_replicas: 1, metadata_replicas_following: 1, metadata_nodes: [1] },
+    sealed_config: { separate: 2 },
+  };
 
   test('shards that share a node protect against the failure of a disk, not of the node', () => {
     const shared = {
@@ -275,6 +278,20 @@ describe('with several disks', () => {
     expect(reasons).toContain(sentence);
     expect(reasons.includes('objects survive')).toBe(mirrors?.separate === 1);
     expect(brief(health)).toEqual([state, 0, isCaughtUp]);
+  });
+
+  test.each([
+    [undefined, 'too few disks have a sealed copy of the encryption key. With your own copy', true],
+    [{ separate: 0, problem: 'the secret is weak' }, 'encryption key (the secret is weak)', true],
+    [{ separate: 0, writing: true }, 'has not sealed its keys', false],
+    [{ separate: 1 }, "Keep the administrator's secret off this machine", true],
+  ])('a single machine with the sealed copies %j: %s', (sealed, sentence, isCaughtUp) => {
+    const mirrored = { node_failures_tolerated: 0, metadata_mirrors: { state: 'current', separate: 1 } };
+    const health = verdict([up(1, { ...alone, ...mirrored, sealed_config: sealed })]);
+    const reasons = health.reasons.join(' ');
+    expect(reasons).toContain(sentence);
+    expect(reasons.includes('objects survive')).toBe(sealed?.separate === 1);
+    expect(health.caught_up).toBe(isCaughtUp);
   });
 
   test.each([{ disks: [{ disk: 2, state: 'active', held: 'it is ahead' }] }, { foreign_shards: true }])(
