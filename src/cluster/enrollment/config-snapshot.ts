@@ -26,6 +26,9 @@ const SECRET_LENGTH_MIN = 32;
 /** Fewer than one in a million secrets of `init` lack this many changes. Most phrases do. */
 const CLASS_CHANGES_MIN = 5;
 const CLASS_CHANGE = /\d(?=[A-Za-z])|[A-Za-z](?=\d)|[a-z](?=[A-Z])/g;
+/** Capitalized words change their class often too. They make up far less of a random secret. */
+const WORD = /[A-Z][a-z]{3,}/g;
+const WORDS_SHARE_MAX = 2 / 3;
 /** A repeated part, or the mark of the secrets that AWS prints in its manual. */
 const PATTERN = /(.{8}).*\1|example/i;
 const WEAK_SECRET = `the administrator's secret is not a random one of ${SECRET_LENGTH_MIN} or more characters`;
@@ -90,7 +93,10 @@ async function readSnapshot(
 
 function isStrong(secret: string): boolean {
   const changes = secret.match(CLASS_CHANGE)?.length ?? 0;
-  return secret.length >= SECRET_LENGTH_MIN && changes >= CLASS_CHANGES_MIN && !PATTERN.test(secret);
+  const isPhrase = (secret.match(WORD) ?? []).join('').length > WORDS_SHARE_MAX * secret.length;
+  return (
+    secret.length >= SECRET_LENGTH_MIN && changes >= CLASS_CHANGES_MIN && !isPhrase && !PATTERN.test(secret)
+  );
 }
 
 /** Undefined unless it is a small regular file that `user` may read. Root thus seals the same files. */

@@ -52,6 +52,8 @@ test('a copy cannot name a file outside the directory', async () => {
 test.each([
   '7c1e94b0d2f6a8351e0b47c9d3a5f26',
   'this-is-my-very-long-secret-key-for-s3',
+  'MyCompanyStorageServerPassword2024',
+  'Correct1Horse2Battery3Staple4Again',
   '0123456789abcdefghijklmnopqrstuvwxyz',
   'Pa55w0rd1Pa55w0rd1Pa55w0rd1Pa55w0rd1',
   'wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY',
