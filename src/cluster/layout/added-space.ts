@@ -14,6 +14,7 @@ import { codeName, codeOf, type BlobLayout } from '../../storage/placement/blob-
 import {
   isSpread,
   parityOutlookOf,
+  shrinkageOf,
   type AddedSpace,
   type ParityOutlook,
   type StoringNode,
@@ -23,7 +24,7 @@ import type { ClusterLayout } from './cluster-layout.ts';
 import { hasAutomaticCode, withCode } from './code-choice.ts';
 
 const CAUSES = {
-  'too-full': 'The stored objects would not fit with parity',
+  'too-full': 'The store lacks the room to give its objects parity',
   'nearly-full': 'With parity, the store would have little room left',
   unequal: 'The sizes differ so much that parity would leave much of the space unused',
 };
@@ -56,6 +57,7 @@ export async function checkAddition(
   const code = codeOf(layout.config.erasure);
   if (code.m > 0 || !hasAutomaticCode(members)) {
     requireAgreement(code, parity);
+    await requireRoomForMirror(parts, { place, parity });
     return () => Promise.resolve(undefined);
   }
   if (parity === false) return () => declineParity(parts);
@@ -76,6 +78,21 @@ function requireAgreement(code: BlobLayout, parity: boolean | undefined): void {
   if (parity === undefined || parity === code.m > 0) return;
   throw invalidRequest(
     `The cluster has the erasure code ${codeName(code)}, which only "predastore rs set" changes. Omit ${parity ? '--parity' : '--no-parity'}.`,
+  );
+}
+
+/** A further node takes no space away once the copies are on two nodes. */
+async function requireRoomForMirror(parts: AddedSpaceParts, { place, parity }: Addition): Promise<void> {
+  const { members } = parts;
+  if (place?.host === undefined || place.space === undefined || parity === true) return;
+  if (!hasAutomaticCode(members) || members.ring?.record.nodes.length !== 1) return;
+  const nodes = await storingNodesOf(parts);
+  if (nodes.some(({ status }) => status === undefined)) return;
+  const shrinkage = shrinkageOf(nodes, { ...place, bytes: usableBytesOf(parts, place.space) });
+  if (shrinkage === undefined) return;
+  const { storedBytes, bytesBefore, bytesAfter } = shrinkage;
+  throw invalidRequest(
+    `This machine has little room for a copy of every object, so nothing was changed. The store holds ${bytesText(storedBytes)}, and ${bytesText(bytesAfter)} would fit instead of ${bytesText(bytesBefore)}. Name a larger disk with --data-dir, or repeat the command with --parity and then add disks to this machine.`,
   );
 }
 
@@ -114,9 +131,12 @@ async function outlookWith(
   // A disk may replace the only one, which has failed.
   if (place.host === undefined && nodes.every(({ status }) => activeDisksOf(status, undefined)?.length === 0))
     return undefined;
-  const { totalBytes, availableBytes } = space;
-  const reserveBytes = fullBytesOf(totalBytes, watermarksOn(totalBytes, parts.layout.config.watermark).full);
-  return parityOutlookOf(nodes, { ...place, bytes: Math.max(0, Math.floor(availableBytes - reserveBytes)) });
+  return parityOutlookOf(nodes, { ...place, bytes: usableBytesOf(parts, space) });
+}
+
+function usableBytesOf({ layout }: AddedSpaceParts, { totalBytes, availableBytes }: SpaceStat): number {
+  const reserveBytes = fullBytesOf(totalBytes, watermarksOn(totalBytes, layout.config.watermark).full);
+  return Math.max(0, Math.floor(availableBytes - reserveBytes));
 }
 
 async function declineParity({ layout, clock }: AddedSpaceParts): Promise<undefined> {

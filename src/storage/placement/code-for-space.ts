@@ -41,6 +41,13 @@ export interface ParityOutlook {
   readonly obstacle: 'too-full' | 'nearly-full' | 'unequal' | undefined;
 }
 
+/** The bytes of objects that a mirror holds, and those that fit into it before and after a join. */
+interface Shrinkage {
+  readonly storedBytes: number;
+  readonly bytesBefore: number;
+  readonly bytesAfter: number;
+}
+
 /** The code that the cluster is about to get. `undecided`: it has no parity, and the operator must choose. */
 export function nextCodeOf(nodes: readonly StoringNode[]): BlobLayout | 'undecided' | undefined {
   const statuses = nodes.flatMap(({ status }) => status ?? []);
@@ -74,18 +81,35 @@ export function isSpread(nodes: readonly StoringNode[]): boolean {
 export function parityOutlookOf(nodes: readonly StoringNode[], added?: AddedSpace): ParityOutlook {
   const spaces = spacesWith(nodes, added);
   const code = bestCodeOf(nodes, added);
-  const disks = nodes.flatMap(({ status }) => status?.disks ?? []);
-  const storedBytes = sumOf(disks, (disk) => disk.live_bytes ?? disk.used_bytes);
+  const storedBytes = shardBytesOf(nodes);
+  const unchanged = nodes.filter(({ id }) => id !== added?.id);
   const [bytesWithParity, bytesWithoutParity] = [objectBytesOf(spaces, code), sumOf(spaces, bytesOf)];
   const obstacleOf = (): ParityOutlook['obstacle'] => {
-    if (storedBytes > ACCEPTED_FILL_MAX * bytesWithParity) return 'too-full';
+    if (storedBytes > ACCEPTED_FILL_MAX * bytesWithParity || unchanged.some(stopsReencoding))
+      return 'too-full';
     if (bytesWithParity < USABLE_SHARE_MIN * bytesWithoutParity) return 'unequal';
-    const unchanged = nodes.filter(({ id }) => id !== added?.id);
     return storedBytes > FILL_MAX * bytesWithParity || unchanged.some(isNearlyFull)
       ? 'nearly-full'
       : undefined;
   };
   return { code, storedBytes, bytesWithParity, bytesWithoutParity, obstacle: obstacleOf() };
+}
+
+/**
+ * With a second machine, a mirror keeps one copy on each, so the smaller machine limits it. Undefined unless
+ * that takes most of its space, or leaves it little room. Every node must have a status.
+ */
+export function shrinkageOf(nodes: readonly StoringNode[], added: AddedSpace): Shrinkage | undefined {
+  const bytesBefore = objectBytesOf(spacesWith(nodes, undefined), MIRROR);
+  const bytesAfter = objectBytesOf(spacesWith(nodes, added), MIRROR);
+  const storedBytes = shardBytesOf(nodes) / (MIRROR.k + MIRROR.m);
+  const isCostly = bytesAfter < bytesBefore / 2 || storedBytes > FILL_MAX * bytesAfter;
+  return bytesAfter < bytesBefore && isCostly ? { storedBytes, bytesBefore, bytesAfter } : undefined;
+}
+
+function shardBytesOf(nodes: readonly StoringNode[]): number {
+  const disks = nodes.flatMap(({ status }) => status?.disks ?? []);
+  return sumOf(disks, (disk) => disk.live_bytes ?? disk.used_bytes);
 }
 
 /** One machine keeps 1+1 with any number of disks, so that it can rebuild a failed disk on the others. */
@@ -118,4 +142,14 @@ function takersAmong(nodes: readonly StoringNode[]): readonly StoringNode[] {
 function isNearlyFull({ status, isDraining }: StoringNode): boolean {
   const disks = activeDisksOf(status, undefined) ?? [];
   return !isDraining && sumOf(disks, (disk) => disk.free_bytes - (disk.near_full_bytes ?? 0)) < 0;
+}
+
+/**
+ * Re-encoding waits while a node is nearer to full than to nearly full. Under an automatic code, no shard
+ * without parity would leave that node either, so the wait would never end.
+ */
+function stopsReencoding({ status, isDraining }: StoringNode): boolean {
+  const disks = activeDisksOf(status, undefined) ?? [];
+  const room = sumOf(disks, (disk) => disk.room_bytes ?? 0);
+  return !isDraining && room < sumOf(disks, (disk) => (disk.near_full_bytes ?? 0) - disk.free_bytes);
 }

@@ -56,7 +56,7 @@ export const ACCESS = {
 
 /** For the commands that add a disk or a machine. */
 export const PARITY_OPTIONS = {
-  '--parity': 'give a store without parity its parity, even if that leaves little room',
+  '--parity': 'accept the space that parity costs, even if that leaves little room',
   '--no-parity': 'use all space for objects, so that the loss of any disk loses some',
 } as const;
 

@@ -1,6 +1,7 @@
 // Which erasure code a cluster chooses for its machines and disks, and when it leaves that to the operator.
 
 import { expect, test } from '@jest/globals';
+import { checkAddition } from '../../../../src/cluster/layout/added-space.ts';
 import { nextCodeOf, parityOutlookOf } from '../../../../src/storage/placement/code-for-space.ts';
 
 const GIB = 2 ** 30;
@@ -82,6 +83,8 @@ test.each([
   ['5 100', '1+1'],
   ['80/100 100', '1+1'],
   ['90/100 100', 'undecided'],
+  ['92/100|50/100|100', '2+1'],
+  ['97/100|50/100|100', 'undecided'],
 ])("with the operator's consent, the disks %s lead to %s", (layout, expected) => {
   expect(next(layout, '1+0', () => ({ status: { code_choice: 'parity' } }))).toBe(expected);
 });
@@ -91,10 +94,45 @@ test.each([
   ['1/5', 1, 100, [5, 105, 'unequal']],
   ['75/100', 2, 100, [100, 200, 'nearly-full']],
   ['99/100', 2, 100, [100, 200, 'too-full']],
+  ['97/100|50/100', 3, 100, [200, 300, 'too-full']],
   ['60/100|60/100', 3, 100, [200, 300, undefined]],
 ])('the outlook of %s when node %i brings %i', (layout, id, size, expected) => {
   const outlook = parityOutlookOf(cluster(layout), { id, host: `host-${id}`, bytes: size * GIB });
   expect([outlook.bytesWithParity / GIB, outlook.bytesWithoutParity / GIB, outlook.obstacle]).toEqual(
     expected,
   );
+});
+
+/** A machine of `size` GiB joins a cluster that has given itself the code 1+1. */
+function joinMirror(layout: string, size: number, parity?: boolean) {
+  const nodes = cluster(layout, '1+1');
+  const erasure = { dataShards: 1, parityShards: 1 };
+  const parts = {
+    layout: { config: { erasure, watermark: { full: 0, nearFull: 0.1 } } },
+    members: {
+      cluster: { record: { erasure, reencoding: { started: 'then', automatic: 'then' } } },
+      list: () => nodes,
+      ring: { record: { nodes: nodes.map(({ id }) => ({ id, state: 'active' })) } },
+    },
+    statusOf: (id: number) => Promise.resolve(nodes[id - 1].status),
+  };
+  const space = { totalBytes: size * GIB, availableBytes: size * GIB };
+  return checkAddition(parts, { place: { id: 9, host: 'new', space }, parity });
+}
+
+test.each([
+  ['60/100 60/100', 55],
+  ['60/100 60/100', 80],
+  ['100 100', 10],
+])('the mirror %s asks before it moves onto a machine of %i', async (layout, size) => {
+  await expect(joinMirror(layout, size)).rejects.toThrow(/nothing was changed.* instead of 100.*--parity/);
+  await joinMirror(layout, size, true);
+});
+
+test.each([
+  ['90/100 90/100', 101],
+  ['30/100 30/100', 80],
+  ['60/100|60/100', 10],
+])('the mirror %s takes a machine of %i without a question', async (layout, size) => {
+  await expect(joinMirror(layout, size)).resolves.toBeDefined();
 });
