@@ -1,14 +1,15 @@
 // Parses the trust policy of a role, which says who may assume the role.
 //
 // Invariant: parsing is strict. An element that could not be enforced as it is written is refused, so a
-// misspelled condition never admits more than its author meant.
+// misspelled condition never admits more than its author meant. Only an invalid date passes, because earlier
+// releases stored some. policy-text.ts refuses it in a new policy.
 // Source: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_iam-condition-keys.html.
 
 import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
 import { parseProviderArn, providerName, ROLE_NAME, type ProviderRecord } from '../../contracts/roles.ts';
 import { matchesWildcard } from '../../base/core/wildcard.ts';
 import { isSupportedInSts } from './condition-keys.ts';
-import { compileCondition, type Condition, type ConditionText } from './condition.ts';
+import { compileCondition, invalidDateIn, type Condition, type ConditionText } from './condition.ts';
 import {
   checkFields,
   conditionTexts,
@@ -193,7 +194,7 @@ function strictCondition(
     );
   }
   const condition = compileCondition(text, variables, () => true);
-  if (condition.unsupported || text.wanted.length === 0)
+  if ((condition.unsupported && invalidDateIn(text) === undefined) || text.wanted.length === 0)
     throw new PolicyProblem(`The condition on ${shown} has an invalid operator, value or variable.`);
   return condition;
 }

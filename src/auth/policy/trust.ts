@@ -10,7 +10,8 @@
 //   1. A trust policy that cannot be read admits no caller.
 //   2. An Allow that names a key or role does not apply to a later one with the same ARN. A Deny does.
 //   3. Only a Federated principal admits a web identity. A Deny for `*` also applies to it.
-//   4. A condition on an unreadable claim or an unknown address is false in an Allow and true in a Deny.
+//   4. A condition on an unreadable claim, an unknown address or an invalid date is false in an Allow and
+//      true in a Deny.
 //   5. An Allow for a shared provider that names no owner admits no one. Earlier releases stored those.
 
 import { providerName, roleArn, type ProviderRecord, type RoleRecord } from '../../contracts/roles.ts';
@@ -175,7 +176,9 @@ function holdsAtAddress(statement: TrustStatement, values: TrustValues): boolean
 function conditionsHold({ effect, conditions }: TrustStatement, values: TrustValues): boolean {
   const readable = readableOf(values);
   return conditions.every((one) =>
-    isUnknown(values(one.key)) || one.variables.some((key) => values(key) === UNKNOWN_VALUE)
+    one.unsupported ||
+    isUnknown(values(one.key)) ||
+    one.variables.some((key) => values(key) === UNKNOWN_VALUE)
       ? effect === 'Deny'
       : one.holds(readable),
   );

@@ -186,6 +186,19 @@ describe('AssumeRole', () => {
     expect([assumes(arn), assumes(userArn('BOB', OTHER), { own: 'none' })]).toEqual([false, false]);
   });
 
+  test('an invalid date in a stored trust policy affects only its statement, which only denies', async () => {
+    const Condition = { DateNotEquals: { 'aws:CurrentTime': '2040-02-30' } };
+    await expect(trusting(signed(OWN, { Condition }))).rejects.toThrow('invalid date');
+    await trusting(signed(OWN));
+    const isAdmitted = (...statements) => {
+      stored.set(`${OWN}/backup`, { ...stored.get(`${OWN}/backup`), trustPolicy: document(...statements) });
+      return assumes(userArn('ALICE'), { own: 'none' });
+    };
+    expect(isAdmitted(signed(OWN), signed(OTHER, { Condition }))).toBe(true);
+    expect(isAdmitted(signed(OWN, { Condition }))).toBe(false);
+    expect(isAdmitted(signed(OWN), signed(OWN, { Effect: 'Deny', Condition }))).toBe(false);
+  });
+
   test('a stored trust policy that cannot be read admits no caller', async () => {
     await trusting(signed(OWN));
     const trustPolicy = document(signed(OWN), signed(OWN, { Effect: 'Deny', Later: true }));
