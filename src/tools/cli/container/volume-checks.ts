@@ -94,24 +94,32 @@ export async function unmountedDisks(volume: string, disks: readonly string[]): 
   return disks.filter((_, at) => mounted[at] !== true);
 }
 
-/** Undefined where they cannot be known. */
-export async function mountPoints(): Promise<readonly string[] | undefined> {
-  const mounts = await ifExists(readFile('/proc/self/mountinfo', 'utf8'));
-  return mounts === undefined ? undefined : chosenMountsIn(mounts);
+interface Mount {
+  readonly point: string;
+  /** False for an anonymous volume, because a new container does not find it again. */
+  readonly isChosen: boolean;
 }
 
-/** Leaves out anonymous volumes, because a new container does not find them again. */
-function chosenMountsIn(mountInfo: string): readonly string[] {
-  return mountInfo.split('\n').flatMap((line) => {
+/** In the order in which they were mounted. Undefined where they cannot be known. */
+async function mounts(): Promise<readonly Mount[] | undefined> {
+  const mountInfo = await ifExists(readFile('/proc/self/mountinfo', 'utf8'));
+  return mountInfo?.split('\n').flatMap((line) => {
     const [source = '', point] = line.split(' ').slice(MOUNT_SOURCE_COLUMN);
-    return ANONYMOUS_VOLUME.test(source) ? [] : (point ?? []);
+    return point === undefined ? [] : { point, isChosen: !ANONYMOUS_VOLUME.test(source) };
   });
 }
 
-/** Whether the path is on another mount than the root. True where that cannot be known. */
+/** Those that the operator has chosen. Undefined where they cannot be known. */
+export async function mountPoints(): Promise<readonly string[] | undefined> {
+  return (await mounts())?.flatMap(({ point, isChosen }) => (isChosen ? point : []));
+}
+
+/** Whether the path is on a mount that the operator has chosen. True where that cannot be known. */
 export async function isMounted(path: string): Promise<boolean> {
-  const points = await mountPoints();
+  const all = await mounts();
+  if (all === undefined) return true;
   // The kernel writes white space and backslashes as octal escapes.
   const escaped = path.replace(/[ \t\n\\]/g, (one) => `\\${one.charCodeAt(0).toString(8).padStart(3, '0')}`);
-  return points?.some((point) => `${escaped}/`.startsWith(`${point}/`)) ?? true;
+  // An anonymous volume hides the mount of a directory above it.
+  return all.findLast(({ point }) => `${escaped}/`.startsWith(`${point}/`))?.isChosen === true;
 }

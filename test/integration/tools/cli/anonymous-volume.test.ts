@@ -25,3 +25,22 @@ const PROGRAM = `
   const args = [...UNSHARE, 'sh', '-c', script, 'sh', volume, process.execPath, PROGRAM];
   expect(spawnSync('unshare', args, { encoding: 'utf8' }).stdout).toBe(`${counts}\n`);
 });
+
+const WITH_MOUNT_INFO = `
+  import files from 'node:fs/promises';
+  import { syncBuiltinESMExports } from 'node:module';
+  const { isMounted } = await import('./dist/src/tools/cli/container/volume-checks.js');
+  files.readFile = async () => process.argv[1];
+  syncBuiltinESMExports();
+  console.log(await isMounted('/var/lib/predastore'), await isMounted('/var/lib/other'));`;
+
+test('an anonymous volume hides the mount of a directory above it', () => {
+  const mountInfo = [
+    '1 0 0:50 / / rw - overlay overlay rw',
+    '2 1 8:1 /srv/store /var/lib rw - ext4 /dev/sda1 rw',
+    `3 2 8:1 /var/lib/docker/volumes/${'0f'.repeat(32)}/_data /var/lib/predastore rw - ext4 /dev/sda1 rw`,
+  ].join('\n');
+  const args = ['--input-type=module', '-e', WITH_MOUNT_INFO, mountInfo];
+  const env = { ...process.env, FORCE_COLOR: '0' };
+  expect(spawnSync(process.execPath, args, { encoding: 'utf8', env }).stdout).toBe('false true\n');
+});
