@@ -65,6 +65,7 @@ function privateKeyIn(file: Buffer): KeyObject {
 }
 
 function pemOf(file: Buffer, what: string): Pem {
-  if (file.includes(0)) throw invalidConfig(`the ${what} file is DER, PKCS #12 or UTF-16, but must be PEM`);
+  if (file.includes(0) && !file.includes('-----BEGIN '))
+    throw invalidConfig(`the ${what} file is DER, PKCS #12 or UTF-16, but must be PEM`);
   return parsePem(pemText(file));
 }

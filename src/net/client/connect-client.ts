@@ -7,6 +7,7 @@ import { type Client, createClient } from './client.ts';
 import type { SigningOptions } from './request-signer.ts';
 import { systemClock } from '../../base/platform/clock.ts';
 import { type Logger, silentLogger } from '../../base/platform/log.ts';
+import { readCaFile } from '../../base/platform/pem.ts';
 import { systemRandom } from '../../base/platform/random.ts';
 
 export interface ConnectedClient {
@@ -22,6 +23,8 @@ export interface ConnectedClient {
 export async function connectClient(options: ConnectOptions): Promise<ConnectedClient> {
   const logger = options.logger ?? options.log ?? silentLogger;
   if (options.quic === true) logger.warn('the option quic has no effect: bodies always travel over NATS');
+  // The library reads the file again for each connection, and skips what it cannot parse.
+  if (options.tls?.caFile !== undefined) await readCaFile(options.tls.caFile);
   const { firstServer } = localServerFirst(options.servers, logger);
   const bus = await connectBus({
     clock: systemClock,

@@ -4,7 +4,6 @@
 // The NKEY of a role works on the embedded NATS servers, and on external servers that have the users from
 // `nats-users`. A seed is written to a file that only its owner can read, and is never printed.
 
-import { readFile } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { deriveNkey, type DebugRole, type NatsRole } from '../../../net/bus/nkey.ts';
 import {
@@ -14,6 +13,7 @@ import {
   permissionsConf,
 } from '../../../cluster/nats-server/nats-permissions.ts';
 import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
+import { readCaFile } from '../../../base/platform/pem.ts';
 import { createMasterKey } from '../../../base/platform/master-key.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
 import type { CA, CLIENT_KEY, KEYGEN, NATS_USERS } from '../declarations/credentials.ts';
@@ -111,7 +111,7 @@ async function caBundle(access: ClusterAccess): Promise<string> {
     await s3AuthorityPem(key),
   ]);
   const foreign = access.config?.nats.tls?.caFile;
-  const theirs = foreign === undefined ? [] : [await readFile(foreign, 'utf8')];
+  const theirs = foreign === undefined ? [] : [await readCaFile(foreign)];
   return [...ours, ...theirs].join('');
 }
 

@@ -11,6 +11,8 @@ import { readCaFile } from '../../../../src/base/platform/pem.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { checkUnusedParts, refuseUnusedParts } from '../../../../src/cluster/doctor/unused-parts.ts';
 import { clientCertificate } from '../../../../src/net/bus/client-certificate.ts';
+import { connectClient } from '../../../../src/net/client/connect-client.ts';
+import { optionsFrom } from '../../../../src/net/client/environment.ts';
 import { checkCaCertificates } from '../../../../src/net/outbound/ca-setting.ts';
 import { ensureCertificates } from '../../../../src/net/pki/certificates.ts';
 import { openS3Authority } from '../../../../src/net/pki/s3-authority.ts';
@@ -43,6 +45,7 @@ test.each([
   ['comments', `Bag Attributes\n    localKeyID: 01\n${LEAF}\n# Issuer: a-b\nsubject=CN = CA\n${CA}\n\n`],
   ['the form of Windows', `\ufeff${LEAF}${CA}`.replaceAll('\n', '\r\n')],
   ['no last line end', `${LEAF}${CA}`.trim()],
+  ['the terminator of a C string', `${LEAF}${CA}\0`],
   ['its key', `${KEY}\n${LEAF}${CA}`],
 ])('a chain may have %s', async (_what, text) => {
   const tls = pairOf(text);
@@ -64,6 +67,11 @@ describe.each([
     expect(() => checkCaCertificates(text)).toThrow(cause);
     await expect(readCaFile(put('ca.pem', text))).rejects.toThrow(cause);
     await expect(refuseUnusedParts(settingsOf({ tls: pairOf(text) }))).rejects.toThrow(cause);
+  });
+
+  test('is refused by the client in NATS_CA', async () => {
+    const options = optionsFrom({ NATS_URL: 'tls://127.0.0.1:1', NATS_CA: put('ca.pem', text) });
+    await expect(connectClient({ ...options, connectTimeoutMs: 1 })).rejects.toThrow(cause);
   });
 
   test('is reported for a node that has run before, which serves what it can read', async () => {
