@@ -91,7 +91,6 @@ const RUNNING_TASKS = {
   'It only observes, or reports what it has observed.': [
     'features/kms/vault-health',
     'features/recovery/disk-holds',
-    'features/recovery/recovery-state',
     'features/replication/status/inventory',
     'features/spinifex/node-status/node-status-port',
     'features/traffic/traffic-exchange',

@@ -29,7 +29,7 @@ export const OTHER_STOPS = {
   'It needs a bug, or a failing system call.': ['task-failed', 'view-damaged', 'replica-stopped'],
   'It needs several nodes.': ['node-down', 'port-blocked', 'clock-wrong', 'repair-failing', 'parity-not-set'],
   'It needs several or small disks.': [
-    ...['disk-failed', 'disk-nearly-full', 'mirror-failed', 'metadata-nearly-full'],
+    ...['disk-failed', 'disk-nearly-full', 'mirror-failed', 'metadata-nearly-full', 'keys-not-sealed'],
     ...['class-lacks-disks', 'class-full', 'reencoding-stalled'],
   ],
   'It needs a recovery.': ['deletions-held', 'replication-held', 'webhook-held', 'kms-key-unreadable'],

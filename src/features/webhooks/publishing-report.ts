@@ -59,8 +59,7 @@ export class PublishingReport {
   }
 
   async losses(): Promise<Pick<Report, 'lost_events'>> {
-    const losses = await this.#parts.lost.read();
-    return losses === undefined ? {} : { lost_events: entriesOf(losses) };
+    return { lost_events: entriesOf(await this.#parts.lost.read()) };
   }
 
   async acknowledge(): Promise<Acknowledged> {

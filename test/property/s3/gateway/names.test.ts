@@ -70,7 +70,7 @@ describe('XML', () => {
   test('may have prefixes, attributes, comments and any line ends', () => {
     const text = `<?xml version="1.0"?>\r\n<s3:a xmlns:s3='x' b = ">"><!-- <c> --><c>1<?p?>\r\n2</c ><d /></s3:a>\n`;
     const root = parseXml(text, 'a');
-    expect([root.child('c').text, root.overlooked, root.child('d').text]).toEqual(['1\n2', 'd', '']);
+    expect([root.child('c').text, root.overlooked.element, root.child('d').text]).toEqual(['1\n2', 'd', '']);
   });
 
   test.each([

@@ -141,8 +141,8 @@ test.each([
     expect(view.usage('b1')).toMatchObject({ objects: 5, snapshotObjects: 4 });
     expect(view.blobs.stateOf(recordIn(1, 'deleted').blobs[0].write)).toBe('named');
     expect(view.decoded.snapshots.get(1).lockedUntil).toBe('2100-01-01T00:00:00.000Z');
-    // Snapshot 3 may have been taken after the backup.
-    expect(decodeCounter(view.recordAt(subjects.SNAPSHOT_COUNTER_SUBJECT).record)).toBeGreaterThan(1_000);
+    // The history of the recovery, and not the counter, skips the numbers of snapshots after the backup.
+    expect(decodeCounter(view.recordAt(subjects.SNAPSHOT_COUNTER_SUBJECT).record)).toBe(2);
   },
 );
 

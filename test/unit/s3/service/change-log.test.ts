@@ -25,7 +25,7 @@ const MIXED = {
   },
   AdminClock: { reads: [{}], changes: { confirm: { confirm_ms: 0 } }, options: '' },
   AdminClusterLeases: { reads: [{}], changes: { set: { enabled: false } }, options: 'lease_ms' },
-  AdminDisks: named('add drain remove replace set', 'node disk path kind force'),
+  AdminDisks: named('add drain remove replace set', 'node disk path kind force parity'),
   AdminErasure: named(
     'set pause resume limit',
     'data_shards parity_shards write_floor force limit_mib_per_second',
