@@ -283,7 +283,7 @@ function sourceOf(path: string): string {
       .filter(
         (name) => /\/tools\/cli\/(?!declarations)([^/]+\/|s3d-settings)/.test(name) && existsSync(name),
       );
-  const { name, command } = declarationOf(path.replace(/^recover (?=\w)/, 'recovery '));
+  const { name, command } = declarationOf(path.replace(/^recover (?!config)(?=\w)/, 'recovery '));
   const [handler = join(dirname(table), `${name}.ts`)] = importsIn(table, String(command.load));
   const near = (file: string) => [file, ...importsIn(file, readFileSync(file, 'utf8'))];
   const files = new Set(near(handler).flatMap(near));
