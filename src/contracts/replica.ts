@@ -17,7 +17,7 @@ export const DISCARD_SEPARATOR = ';';
 export const ASK_LOSSES_HEADER = 'x-predastore-ask-losses';
 /**
  * NO_LOSSES, LOSSES_UNKNOWN, or a text that changes with the set of the bucket's unreadable objects and
- * versions. Releases up to 0.8.0 and other stores do not send it.
+ * versions. Other stores do not send it.
  */
 export const BUCKET_LOSSES_HEADER = 'x-predastore-bucket-losses';
 export const NO_LOSSES = 'none';

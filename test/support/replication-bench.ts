@@ -51,11 +51,9 @@ export class ReplicationBench {
     position: async () => this.#position,
     hold: async (position) => Boolean((this.#position = position)),
   };
-  /** The record of the last change of history. Only cluster version 6 has one. */
+  /** The record of the last change of history. */
   history;
-  members = { isFinalized: false, clusterVersion: 5 };
   controls = new Controls(this.values, this.clock, this.#lease, {
-    members: this.members,
     records: () => ({ get: () => this.history, read: async () => undefined, change: async () => undefined }),
   });
   /** Replace it to reconfigure the site. */
@@ -75,11 +73,6 @@ export class ReplicationBench {
   #store = new ObjectBench(this.clock);
   #chance = new SeededChance('replication');
   #node;
-
-  /** The cluster version that decides what the record of a copy may say. */
-  set recordVersion(clusterVersion) {
-    Object.assign(this.#store.metadata.members, { clusterVersion });
-  }
 
   addBucket(name, rule = {}) {
     const Rules = [

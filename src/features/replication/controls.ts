@@ -1,12 +1,11 @@
 // What operators have requested of replication in the whole cluster: a pause, or a verification.
 //
-// Requests are stored in a KV bucket that backups omit. Once the upgrade is finalized, the pause is also a
-// metadata record. Replication is paused while either says so.
+// Requests are stored in a KV bucket that backups omit. The pause is also a metadata record. Replication is
+// paused while either says so.
 
-import { assert, present } from '../../base/core/assert.ts';
+import { present } from '../../base/core/assert.ts';
 import type { Expectation, Versioned } from '../../metadata/records/commits.ts';
 import { leaseStore, type KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
-import { VERSION_5, VERSION_6 } from '../../contracts/cluster-version.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { count, fields, firstVersion, flag, list, parsed, text } from '../../contracts/stored-fields.ts';
@@ -95,25 +94,12 @@ export class Controls {
     this.#metadata = metadata;
   }
 
-  /** Whether the progress and the identities of destinations may be stored. */
-  get mayStoreProgress(): boolean {
-    return this.#metadata.members.clusterVersion >= VERSION_5;
-  }
-
-  /** Whether `lossesOnly`, and the losses of a destination, may be stored. */
-  get mayCheckLosses(): boolean {
-    return this.#metadata.members.clusterVersion >= VERSION_6;
-  }
-
   /**
-   * The id of the last change of history, from cluster version 6 on. It leaves out the restores that only a
-   * succession record tells of, because an upgrade must not start a verification.
+   * The id of the last change of history. It leaves out the restores that only a succession record tells of,
+   * because an upgrade must not start a verification.
    */
   get recordedHistory(): string | undefined {
-    const metadata = this.#metadata;
-    return metadata.members.clusterVersion >= VERSION_6
-      ? metadata.records(HISTORY).get(SINGLE)?.id
-      : undefined;
+    return this.#metadata.records(HISTORY).get(SINGLE)?.id;
   }
 
   async read(): Promise<ControlState> {
@@ -130,9 +116,8 @@ export class Controls {
   /** Reads the record from the local view, so the caller passes a metadata barrier first. */
   async isPaused(): Promise<boolean> {
     const isRequested = isSet(await this.#get(PAUSED_KEY));
-    if (!this.#metadata.members.isFinalized) return isRequested;
     if (this.#metadata.records(PAUSE).get(SINGLE)?.paused === true) return true;
-    // The pause was requested before the upgrade was finalized, or its node stopped before it was recorded.
+    // The pause was requested below cluster version 4, or its node stopped before it was recorded.
     if (isRequested) await this.#recordPause();
     return isRequested;
   }
@@ -153,7 +138,6 @@ export class Controls {
 
   /** Requests a verification of `scope`. If too many are unfinished, it covers its site, or everything. */
   async verify(scope: Scope): Promise<void> {
-    assert(scope.lossesOnly !== true || this.mayCheckLosses, 'a check of losses needs cluster version 6');
     const { bucket: _bucket, ...wholeSite } = scope;
     if ((await this.#addScope(scope)) || (await this.#addScope(wholeSite))) return;
     await this.request({ action: 'verify' });
@@ -166,9 +150,9 @@ export class Controls {
     return { verifications: verifications.filter(({ request }) => request > done), progress };
   }
 
-  /** With too many sites behind, or before cluster version 5, the requests stay unfinished for all. */
+  /** With too many sites behind, the requests stay unfinished for all. */
   async noteProgress(progress: Progress): Promise<void> {
-    if (progress.behind.length > SITES_BEHIND_MAX || !this.mayStoreProgress) return;
+    if (progress.behind.length > SITES_BEHIND_MAX) return;
     const value = Buffer.from(JSON.stringify({ v: 1, ...progress }));
     await this.#change(PROGRESS_KEY, (kept) =>
       isSet(kept) && value.equals(kept.record) ? undefined : value,
@@ -182,7 +166,6 @@ export class Controls {
   #recordPause(): Promise<void> {
     let attempts = 0;
     return this.#metadata.records(PAUSE).change(SINGLE, async (before) => {
-      if (!this.#metadata.members.isFinalized) return before;
       const paused = isSet(await this.#get(PAUSED_KEY));
       attempts += 1;
       return attempts > 1 && before?.paused === paused ? before : { v: 1, paused };

@@ -13,7 +13,6 @@
 //   8. A copy may be complete without a property that its store does not implement, but never without a lock.
 //   9. A version whose copy is lost or discarded is sent, pending or failed. It is never excluded.
 
-import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import type { CopyRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { NULL_VERSION } from '../../base/core/ids.ts';
@@ -378,9 +377,7 @@ async function sendToCopy(
   const keepsAcl = rule.Destination.AccessControlTranslation === undefined;
   const names = properties.filter((property) => property !== 'acl' || keepsAcl);
   const versionId = name.version === '' ? undefined : (name.version ?? version.record.versionId);
-  // A node of an earlier release would take a copy without some of its properties for a complete one.
-  const mayExclude = parts.metadata.members.clusterVersion >= VERSION_6;
-  const required = mayExclude ? locksInForce(parts, version.record) : names;
+  const required = locksInForce(parts, version.record);
   const target = { to, key, versionId, bucketOwner: bucket.account, mayShorten: !isVerification, required };
   const send = (accepted: AddressedVersion): Promise<SentChanges> => {
     // An empty retention would remove the one that the destination has.

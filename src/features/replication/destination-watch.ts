@@ -24,7 +24,7 @@ const ADDRESS_PREFIX = 'replication-address.';
 
 export interface DestinationWatchParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly values: Pick<KvBucket, 'read' | 'write'>;
-  readonly controls: Pick<Controls, 'verify' | 'mayStoreProgress' | 'mayCheckLosses' | 'recordedHistory'>;
+  readonly controls: Pick<Controls, 'verify' | 'recordedHistory'>;
   readonly sites: Pick<ReplicationSites, 'route'>;
 }
 
@@ -48,8 +48,6 @@ export class DestinationWatch {
     this.#parts = parts;
     this.#known = new KnownDestinations({
       values: parts.values,
-      mayStore: () => parts.controls.mayStoreProgress,
-      mayStoreLosses: () => parts.controls.mayCheckLosses,
       rulesOf: (bucket) => this.#rulesOf(bucket),
       places: () =>
         (this.#places ??= this.#sites.flatMap(({ config: site }) =>
@@ -100,7 +98,7 @@ export class DestinationWatch {
         problem ??= `the bucket ${target.to} at ${name} answers ${destination.refusal.reason}`;
       else if (destination.failure !== undefined) problem ??= `ListBuckets fails: ${destination.failure}`;
       else if ((destination.losses ?? NO_LOSSES) !== NO_LOSSES)
-        problem ??= lossesText(name, target, destination, this.#parts.controls.mayCheckLosses);
+        problem ??= lossesText(name, target, destination);
       else {
         const doubt = await this.#known.doubtAbout({ ...target, site: site.config }, destination);
         problem ??= doubt;
@@ -203,9 +201,8 @@ export class DestinationWatch {
   }
 }
 
-function lossesText(site: string, { to }: Target, { losses }: Destination, isChecked: boolean): string {
+function lossesText(site: string, { to }: Target, { losses }: Destination): string {
   if (losses === LOSSES_UNKNOWN)
     return `${site} does not know yet whether it can read the bucket ${to}; see "predastore status" there`;
-  const remedy = isChecked ? '' : ', and run "predastore replication verify" here';
-  return `${site} cannot read some versions of the bucket ${to}; see "predastore lost list" and "predastore kms list" there${remedy}`;
+  return `${site} cannot read some versions of the bucket ${to}; see "predastore lost list" and "predastore kms list" there`;
 }

@@ -41,9 +41,9 @@ export interface Destination {
   readonly id?: string;
   /** Absent if the store does not tell. */
   readonly createdMs?: number;
-  /** See METADATA_EPOCH_HEADER. Releases up to 0.7.0 do not send it. */
+  /** See METADATA_EPOCH_HEADER. Other stores do not send it. */
   readonly epoch?: string;
-  /** See BUCKET_LOSSES_HEADER. Releases up to 0.8.0 do not send it. */
+  /** See BUCKET_LOSSES_HEADER. Other stores do not send it. */
   readonly losses?: string;
   /** Changes with every discard in the bucket. */
   readonly lastDiscard?: string;

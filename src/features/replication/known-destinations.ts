@@ -41,10 +41,6 @@ export interface Place extends Pick<Target, 'bucket' | 'to'> {
 
 export interface KnownDestinationsParts {
   readonly values: Pick<KvBucket, 'read' | 'write'>;
-  /** While this is false, only this leader remembers the identities. */
-  readonly mayStore: () => boolean;
-  /** While this is false, the identities are those of release 0.8.0. */
-  readonly mayStoreLosses: () => boolean;
   /** Those that enabled rules name. The array stays the same while they do not change. */
   readonly places: () => readonly Place[];
   /** A text that changes with the rules that are in force for the bucket. */
@@ -54,8 +50,6 @@ export interface KnownDestinationsParts {
 export class KnownDestinations {
   readonly #parts: KnownDestinationsParts;
   readonly #names = new WeakMap<object, ReadonlySet<string>>();
-  /** The values that could not be stored yet, by key. */
-  readonly #unstored = new Map<string, Seen>();
   readonly #changes = new Limiter(1, Infinity);
 
   constructor(parts: KnownDestinationsParts) {
@@ -74,8 +68,8 @@ export class KnownDestinations {
   /** Calls `onChange` before it stores another identity, so that the next leader repeats a failed call. */
   note(place: Place, destination: Destination, onChange: (change: Change) => Promise<void>): Promise<void> {
     const earlier = earlierIdentityOf(destination);
-    const losses = this.#parts.mayStoreLosses() ? lossesOf(destination) : undefined;
-    const identity = losses === undefined ? earlier : identityOf(destination) + losses;
+    const losses = lossesOf(destination);
+    const identity = identityOf(destination) + losses;
     // A verification would fail every version while a new bucket has no versioning yet.
     if (destination.refusal !== undefined && identity !== GONE) return Promise.resolve();
     return this.#changes.run(async () => {
@@ -90,8 +84,8 @@ export class KnownDestinations {
       if (next !== undefined && !isSame) {
         await onChange('replaced');
         next = this.#withRoom({ ...next, ...this.#rulesEntry(place.bucket) }) ?? next;
-      } else if (next !== undefined && (losses ?? '') !== '') await onChange('losses');
-      if (next !== undefined || this.#unstored.has(key)) await this.#write(key, next ?? seen, sequence);
+      } else if (next !== undefined && losses !== '') await onChange('losses');
+      if (next !== undefined) await this.#write(key, next, sequence);
     });
   }
 
@@ -123,15 +117,10 @@ export class KnownDestinations {
   }
 
   async #write(key: string, seen: Seen, expectedSequence: number): Promise<void> {
-    if (!this.#parts.mayStore()) {
-      this.#unstored.set(key, seen);
-      return;
-    }
     const value = Buffer.from(JSON.stringify({ v: 1, seen }));
     const outcome = await this.#parts.values.write({ key, value, expectedSequence });
     if (outcome.kind === 'conflict')
       throw new PredastoreError('metadata-unavailable', 'another node has begun to replicate');
-    this.#unstored.delete(key);
   }
 
   /** An entry that no rule names stays while there is room, because its rule may return. */
@@ -147,7 +136,7 @@ export class KnownDestinations {
 
   async #read(key: string): Promise<Value> {
     const stored = await this.#parts.values.read(key);
-    const seen = this.#unstored.get(key) ?? parsed(valueFields, stored?.payload)?.seen ?? {};
+    const seen = parsed(valueFields, stored?.payload)?.seen ?? {};
     return { seen, sequence: stored?.sequence ?? 0 };
   }
 }
@@ -160,14 +149,11 @@ export async function isNoted(
   values: Pick<KvBucket, 'read'>,
   place: Place,
   destination: Destination,
-  mayStoreLosses: boolean,
 ): Promise<boolean> {
   const stored = await values.read(keyOf(place.bucket));
   const known = knownIn(parsed(valueFields, stored?.payload)?.seen ?? {}, place);
   if (known === undefined) return destination.losses === NO_LOSSES;
-  return known.startsWith(
-    mayStoreLosses ? identityOf(destination) + lossesOf(destination) : earlierIdentityOf(destination),
-  );
+  return known.startsWith(identityOf(destination) + lossesOf(destination));
 }
 
 /** The bucket that the site had at another address counts as gone. */
@@ -189,7 +175,7 @@ function identityOf({ id, createdMs, epoch, refusal }: Destination): string {
   return bucket === undefined ? UNKNOWN : shortHash(bucket) + (epoch === undefined ? '' : shortHash(epoch));
 }
 
-/** Release 0.8.0 takes the last discard for a part of the epoch. */
+/** An identity that was stored below cluster version 6 has the last discard as a part of the epoch. */
 function earlierIdentityOf(destination: Destination): string {
   const { epoch, lastDiscard } = destination;
   if (lastDiscard === undefined) return identityOf(destination);

@@ -39,16 +39,7 @@ export interface LeaderTermParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly buckets: Pick<MetadataStore['buckets'], 'list'>;
   readonly reader: VersionReader;
   readonly sites: Pick<ReplicationSites, 'refresh' | 'route'>;
-  readonly controls: Pick<
-    Controls,
-    | 'read'
-    | 'isPaused'
-    | 'verify'
-    | 'noteProgress'
-    | 'mayStoreProgress'
-    | 'mayCheckLosses'
-    | 'recordedHistory'
-  >;
+  readonly controls: Pick<Controls, 'read' | 'isPaused' | 'verify' | 'noteProgress' | 'recordedHistory'>;
   readonly deletionGate: Pick<DeletionGate, 'admit'>;
   readonly values: DestinationWatchParts['values'];
   readonly openFeed: (listener: ChangeListener, signal: AbortSignal) => Promise<ReplicationFeed>;

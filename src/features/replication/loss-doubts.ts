@@ -5,15 +5,13 @@
 // node has not noted yet. After that, the verification and then the records hold the versions that it
 // concerns. A site that does not answer keeps its last verdict, so that an outage alone does not stop
 // lifecycle rules.
-//
-// Before cluster version 6 no loss is noted, so the doubt lasts as long as the loss.
 
 import { LRUCache } from 'lru-cache';
 import { messageOf } from '../../base/core/errors.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
-import { LOSSES_UNKNOWN, NO_LOSSES } from '../../contracts/replica.ts';
+import { LOSSES_UNKNOWN } from '../../contracts/replica.ts';
 import type { Controls } from './controls.ts';
 import { describePredastore, NO_BUCKET, type Destination, type Target } from './destination.ts';
 import { isNoted, type KnownDestinationsParts, type Place } from './known-destinations.ts';
@@ -30,7 +28,7 @@ const CACHED_MAX = 10_000;
 export interface LossDoubtsParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly sites: Pick<ReplicationSites, 'route' | 'refresh'>;
   readonly values: Pick<KnownDestinationsParts['values'], 'read'>;
-  readonly controls: Pick<Controls, 'verify' | 'mayCheckLosses'>;
+  readonly controls: Pick<Controls, 'verify'>;
 }
 
 interface Verdict {
@@ -102,14 +100,11 @@ export class LossDoubts {
   async #judge(place: Place, destination: Destination, { requestedFor }: Verdict): Promise<Verdict> {
     const { values, controls } = this.#parts;
     const { id, losses, epoch, lastDiscard } = destination;
-    const { mayCheckLosses } = controls;
-    if (losses !== NO_LOSSES && !mayCheckLosses) return { isInDoubt: true, requestedFor };
-    if (await isNoted(values, place, destination, mayCheckLosses)) return { isInDoubt: false };
+    if (await isNoted(values, place, destination)) return { isInDoubt: false };
     // The request outlives this process, and makes the replicating node ask the site.
     const report = JSON.stringify([id, epoch, losses, lastDiscard]);
-    const kind = mayCheckLosses ? { lossesOnly: true } : { recovered: true };
     if (report !== requestedFor)
-      await controls.verify({ site: place.site.name, bucket: place.bucket.name, ...kind });
+      await controls.verify({ site: place.site.name, bucket: place.bucket.name, lossesOnly: true });
     return { isInDoubt: true, requestedFor: report };
   }
 

@@ -18,9 +18,7 @@ export const UNKNOWN_ORIGIN = { state: 'SKIPPED', reason: 'UnknownOrigin' } as c
 
 export interface CopyParts {
   readonly objects: Pick<ObjectStore, 'get' | 'head' | 'revise'>;
-  readonly metadata: Pick<MetadataStore, 'versions'> & {
-    readonly members: Pick<MetadataStore['members'], 'clusterVersion'>;
-  };
+  readonly metadata: Pick<MetadataStore, 'versions'>;
   /** Absent: no node has read leases. */
   readonly holds?: Pick<ChangeHolds, 'wait'>;
   readonly newRequestId: () => string;

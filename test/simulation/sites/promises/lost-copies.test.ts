@@ -13,12 +13,12 @@ afterAll(replaceHttp());
 
 const WAIT_MS = 300_000;
 const EXPIRY = { Rules: [{ ID: 'expiry', Status: 'Enabled', Filter: {}, Expiration: { Days: 1 } }] };
-let world, edge, centre, ask, put, status, settle;
+let world, edge, centre, ask, put, settle;
 
 afterEach(() => world.stop());
 
 async function start(kind, prepare) {
-  ({ world, edge, centre, ask, put, status, settle } = await twoSites(kind));
+  ({ world, edge, centre, ask, put, settle } = await twoSites(kind));
   await prepare?.();
   return write('k');
 }
@@ -109,29 +109,4 @@ test('after too many discards, an absent version is kept, and sent only by a ret
   await world.run(edge.replication.retry());
   await react(edge);
   expect(await keysAt(centre)).toEqual(['discarded', 'k', 'other']);
-});
-
-describe('before cluster version 6', () => {
-  const atVersion5 = async () => {
-    await world.run(edge.stopReplication());
-    edge.clusterVersion = 5;
-    world.startReplication(edge, 0);
-  };
-
-  test('a loss holds lifecycle rules until a verification has repaired it', async () => {
-    const version = await start('one-way', atVersion5);
-    centre.lose(version, 'lost');
-    expect([await settle(edge), await expires(edge)]).toEqual([false, false]);
-    expect(edge.storedValue('replication-scopes') ?? '').not.toContain('lossesOnly');
-    await status(edge, { action: 'verify' });
-    await react(edge);
-    expect([await world.run(centre.read(version)), await expires(edge)]).toEqual(['hello', true]);
-  });
-
-  test('a discarded copy is sent again before its original expires', async () => {
-    const version = await start('one-way', atVersion5);
-    await world.run(centre.discard(version));
-    expect([await expires(edge), await keysAt(centre)]).toEqual([true, ['k']]);
-    expect(edge.storedValue('replication-scopes')).not.toContain('lossesOnly');
-  });
 });

@@ -112,11 +112,6 @@ export class PredastoreSite {
     this.replication = undefined;
   }
 
-  /** Replication must be stopped. */
-  set clusterVersion(clusterVersion) {
-    Object.assign(this.#bench.metadata.members, { clusterVersion });
-  }
-
   /** What replication has stored in its KV bucket under `key`. */
   storedValue(key) {
     return this.#values.stored.get(key)?.payload.toString();

@@ -31,8 +31,7 @@ export function startReplicationNode({ hidesLosses, bench, values, lease, to, de
   const reader = new VersionReader(metadata.versions);
   const newRequestId = () => bench.requestId();
   const common = { buckets: metadata.buckets, reader, objects, sites, newRequestId, clock, random, logger };
-  const members = { isFinalized: false, clusterVersion: metadata.members.clusterVersion };
-  const controls = new Controls(values, clock, lease, { members, records });
+  const controls = new Controls(values, clock, lease, { records });
   const doubts = hidesLosses ? NO_DOUBTS : new LossDoubts({ sites, values, controls, clock, logger });
   bench.context.replicationClaims.source = claimsOf({ sites, controls, doubts, clock });
   const report = new StatusReport({ ...common, saved: new SavedCounts(values), metrics });

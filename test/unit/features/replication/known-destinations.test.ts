@@ -13,18 +13,14 @@ const LISTED = { store: 'other', createdMs: 1 };
 const GONE = { store: 'other', refusal: { reason: 'NoSuchBucket' } };
 const site = { name: 'centre', endpoint: 'https://centre.invalid' };
 const placeOf = (id, to = 'photos') => ({ site, bucket: { id }, to });
-const mayStore = () => true;
-const mayStoreLosses = () => true;
 const rulesOf = () => '[]';
 
 /** Each description goes to another leader. */
-async function changesIn(values, descriptions, clusterVersion = 6) {
+async function changesIn(values, descriptions) {
   const changes = [];
   for (const destination of descriptions) {
     const known = new KnownDestinations({
       values,
-      mayStore,
-      mayStoreLosses: () => clusterVersion >= 6,
       rulesOf,
       places: () => [],
     });
@@ -67,46 +63,23 @@ test('the stored value with losses is the golden sample', async () => {
   ]);
 });
 
-test('before cluster version 6 the value is that of 0.8.0, and finalizing is no recovery', async () => {
-  const [values, released] = [memoryValues(), memoryValues()];
-  expect(await changesIn(values, [FIRST, { ...FIRST, losses: 'some' }, DAMAGED], 5)).toEqual(['verified']);
-  await changesIn(released, [FIRST, { ...FIRST, epoch: `first;${DAMAGED.lastDiscard}` }]);
-  expect(payloadsIn(values)).toEqual(payloadsIn(released));
+test('a value from below cluster version 6 is no sign of a recovery', async () => {
+  const values = memoryValues();
+  await changesIn(values, [FIRST, { ...FIRST, epoch: `first;${DAMAGED.lastDiscard}` }]);
   expect(await changesIn(values, [DAMAGED])).toEqual(['losses']);
 });
 
 test('the stored request for a check of losses is the golden sample', async () => {
   const bench = new ReplicationBench();
-  bench.members.clusterVersion = 6;
   await bench.controls.verify({ site: 'centre', bucket: 'photos', lossesOnly: true });
   expect(payloadsIn(bench.values)).toEqual([
     readFileSync('test/golden/replicas/scopes-losses-v1.json', 'utf8'),
   ]);
 });
 
-test('before the upgrade is finalized nothing is written, and the leader still notices a change', async () => {
-  const [values, changes] = [memoryValues(), []];
-  let isFinalized = false;
-  const known = new KnownDestinations({
-    values,
-    mayStore: () => isFinalized,
-    mayStoreLosses,
-    rulesOf,
-    places: () => [],
-  });
-  const note = (destination) =>
-    known.note(placeOf('id-photos'), destination, async () => changes.push('verified'));
-  await note(SECOND);
-  await note(FIRST);
-  expect([changes, values.stored.size]).toEqual([['verified'], 0]);
-  isFinalized = true;
-  await note(FIRST);
-  expect(await changesIn(values, [SECOND])).toEqual(['verified']);
-});
-
 /** Returns the number of places that are not kept track of. */
 async function untracked(values, places) {
-  const known = new KnownDestinations({ values, mayStore, mayStoreLosses, rulesOf, places: () => places });
+  const known = new KnownDestinations({ values, rulesOf, places: () => places });
   for (const place of places) await known.note(place, FIRST, undefined);
   return (await Promise.all(places.map((place) => known.doubtAbout(place, FIRST)))).filter(Boolean).length;
 }

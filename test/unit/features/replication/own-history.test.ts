@@ -6,7 +6,7 @@ import { ReplicationBench } from '../../../support/replication-bench.ts';
 const bench = new ReplicationBench();
 afterEach(() => bench.stop());
 
-test('a cluster verifies its sites once after a change of history, and not after an upgrade', async () => {
+test('a cluster verifies its sites once after a change of history, and not after a restart', async () => {
   const sentAfter = async (change) => {
     await bench.stop();
     change();
@@ -18,7 +18,7 @@ test('a cluster verifies its sites once after a change of history, and not after
   await bench.start();
   await bench.put('good', 'key');
   await bench.clock.advance(10_000);
-  expect(await sentAfter(() => (bench.members.clusterVersion = 6))).toBe(1);
+  expect(await sentAfter(() => undefined)).toBe(1);
   expect(await sentAfter(() => (bench.history = { id: 'first' }))).toBe(2);
   expect(await sentAfter(() => undefined)).toBe(2);
   expect(await sentAfter(() => (bench.history = { id: 'second' }))).toBe(3);

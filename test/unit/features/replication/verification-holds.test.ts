@@ -124,16 +124,11 @@ test.each([
   expect([needs({}), needs(note)]).toEqual([true, false]);
 });
 
-test('a property that the destination does not implement is excluded only from cluster version 6 on', async () => {
-  bench.recordVersion = 5;
+test('a property that the destination does not implement is excluded', async () => {
   bench.onRequest = async (_bucket, { query = {} }) =>
     'tagging' in query ? { status: 501, reason: 'NotImplemented' } : undefined;
   await bench.put('mixed', 'key', { revised: { tags: '2026-01-01T00:00:00.000Z' } });
   await bench.start();
-  await bench.clock.advance(5_000);
-  expect(await claimed()).toEqual([['key'], []]);
-  bench.recordVersion = 6;
-  await bench.retry();
   await bench.clock.advance(5_000);
   expect([await claimed(), (await bench.status()).excluded]).toEqual([[[], []], { 'not-implemented': 1 }]);
 });
