@@ -239,9 +239,9 @@ export interface NodeRecord {
   /** The total size and the number of its active disks, as last observed. */
   readonly capacityBytes?: number;
   readonly disks?: number;
-  /** The same for each kind of disk that it has. Absent before the cluster is finalized. */
+  /** The same for each kind of disk that it has. Written from cluster version 4 on. */
   readonly diskKinds?: DisksByKind;
-  /** Absent in the releases before 0.3.0 (cluster-version.ts). */
+  /** See cluster-version.ts. The oldest records have none. */
   readonly capabilities?: readonly string[];
 }
 

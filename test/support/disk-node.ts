@@ -43,7 +43,6 @@ export class DiskNode {
   /** What detection finds, by directory. */
   readonly detectedKinds = new Map<string, DiskKind>();
   classKinds: DiskKind[] = [];
-  isFinalized = true;
   link: Partial<ClusterLink> = {};
   plan: Partial<NodeDisksPlan> = {};
 
@@ -94,7 +93,6 @@ export class DiskNode {
       storeOptions: { watermarks: { nearFull: 0.15, full: 0 } },
       scheduler: new Scheduler({ clock: RUNTIME.clock, bytesPerSecond: () => this.bytesPerSecond }),
       publish: (offer: DiskNode['offers'][number]) => this.offers.push(offer),
-      isFinalized: () => this.isFinalized,
       classKinds: () => this.classKinds,
       allowsAnyDisk,
       kindOfBlob: async () => undefined,

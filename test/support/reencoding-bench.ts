@@ -219,7 +219,6 @@ export class ReencodingBench {
       ring: ringWith(ids.map((id) => ({ id, disks: many.disks, kinds: { ssd: many, hdd: many } }))),
       reports: new Map(ids.map((id) => [id, this.silent.has(id) ? undefined : status])),
       watermark: { full: 0.05, nearFull: 0.15 },
-      mayRelabel: true,
     });
   };
 

@@ -45,7 +45,6 @@ import { usesAllDisks } from '../../storage/placement/blob-layout.ts';
 import type { Pool } from '../../storage/placement/pool.ts';
 import type { KeyDisk } from '../../storage/disks/disk-key-files.ts';
 import { highestParity } from '../../storage/placement/wanted-layout.ts';
-import { VERSION_5 } from '../../contracts/cluster-version.ts';
 import { pageCacheBudget } from '../../storage/segments/write/page-cache-budget.ts';
 
 /** Of the memory: an image that was just imported is read from there. */
@@ -122,7 +121,6 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
       ...{ directory, owner, keys, storeOptions, scheduler, configuredPath, checksHistory: true },
       publish: (capacity) => void plan.weights.publishCapacity(capacity),
       ...kindLookups(plan.metadata),
-      isFinalized: () => members.isFinalized,
       classKinds: () => classKindsOf(plan.layout, connected),
       awaitsParity: () => hasAutomaticCode(members) && connected?.mayLackParity() !== false,
     },
@@ -142,7 +140,6 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
   const { histories, mirrors } = carried;
   const sealed = sealedCopiesOn(disks, plan, own);
   const tasks = [...startMeasurements(plan, disks, mirrors, runtime), sealed.start()];
-  const unwatch = members.onChange(() => void disks.storeDetectedKinds());
   return {
     store: disks.store,
     status: () => ({
@@ -161,11 +158,9 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     connect: (parts) => {
       connected = parts;
       disks.attach(clusterLink(parts, disks, runtime.clock));
-      void disks.storeDetectedKinds();
       return addNamedDisks(plan, disks, admin);
     },
     stop: async () => {
-      unwatch();
       await Promise.all(tasks.map((task) => task.stop()));
       await carried.stop();
       await disks.store.close();
@@ -186,14 +181,12 @@ function admissionOf(
   };
 }
 
-function storeOptionsOf({ config, metadata }: DisksPlan, runtime: Runtime): NodeDisksPlan['storeOptions'] {
-  const { members } = metadata;
+function storeOptionsOf({ config }: DisksPlan, runtime: Runtime): NodeDisksPlan['storeOptions'] {
   return {
     metrics: runtime.metrics,
     accounts: spaceAccountsOf(runtime),
     cpuUtilization,
     compaction: config.compaction,
-    overlapsSyncs: () => members.clusterVersion >= VERSION_5,
     takePageCache: pageCacheBudget(runtime.clock, memoryLimitBytes() * CACHED_BURST_SHARE, cpuUtilization),
     ...(!config.segments.directWrites && { directBytesMin: Infinity }),
     watermarks: config.watermark,

@@ -103,11 +103,6 @@ export class DiskAdmin {
   }
 
   #change({ action, disk, path = '', force = false, kind }: Request, admit?: AdmitDisk): Promise<Outcome> {
-    if (kind !== undefined && !this.#node.plan.isFinalized())
-      throw refusal(
-        'the upgrade is not finalized, and earlier releases cannot read the kind of a disk',
-        'Upgrade every node and run `predastore upgrade finalize`',
-      );
     if (action === 'add') return this.#add(normalized(path), kind, admit);
     const named = this.#find(disk ?? '');
     if (action === 'set') return this.#setKind(named, present(kind, 'the kind'));

@@ -31,7 +31,7 @@ const ENTRY = object({
   path: text([1, 4096], 'Absent: `segments` in the data directory, wherever that is moved.').optional(),
   store: text(64, 'The id of its store. Absent: the disk has not been seen yet.').optional(),
   state: oneOf(['active', 'draining']),
-  kind: oneOf(DISK_KINDS, 'Absent: it is unknown, or the upgrade is not finalized.').optional(),
+  kind: oneOf(DISK_KINDS, 'Absent: it is unknown.').optional(),
   capacityBytes: integer(Number.MAX_SAFE_INTEGER, 'Its share of its file system, as last seen.'),
   isSeparate: flag('It was on another file system than the data directory.'),
   hasDuplicates: flag('Other disks may hold copies of its shards.'),

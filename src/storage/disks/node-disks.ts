@@ -48,8 +48,6 @@ export interface NodeDisksPlan extends InitialPlan {
   readonly scheduler: MoverParts['scheduler'];
   /** Tells the cluster what the node offers. Failed disks count, so that a failure moves no shards. */
   readonly publish: (offer: Capacity) => void;
-  /** Whether the list may store the kinds of the disks. */
-  readonly isFinalized: () => boolean;
   /** The kinds of disk that storage classes name, or that their stored data may still have. */
   readonly classKinds: () => readonly DiskKind[];
   readonly allowsAnyDisk: MoverParts['allowsAnyDisk'];
@@ -256,23 +254,11 @@ export class NodeDisks {
     }
   }
 
-  /** Call it when the upgrade may have been finalized. It never rejects. */
-  async storeDetectedKinds(): Promise<void> {
-    if (!this.#isRunning || !this.#adoptDetectedKinds(this.#all)) return;
-    await this.#saveOrLog();
-    this.#publish();
-  }
-
-  /** Returns whether a disk has been given a kind. */
-  #adoptDetectedKinds(disks: readonly Disk[]): boolean {
-    let hasAdopted = false;
+  #adoptDetectedKinds(disks: readonly Disk[]): void {
     for (const disk of disks) {
       const kind = disk.detectedKind;
-      if (kind === undefined || disk.entry.kind !== undefined || !this.plan.isFinalized()) continue;
-      disk.entry = { ...disk.entry, kind };
-      hasAdopted = true;
+      if (kind !== undefined && disk.entry.kind === undefined) disk.entry = { ...disk.entry, kind };
     }
-    return hasAdopted;
   }
 
   #yieldsThreads({ entry }: Disk): boolean {

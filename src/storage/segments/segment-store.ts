@@ -92,7 +92,6 @@ class SegmentStore implements DiskStore {
       clock,
       batchDelay,
       lateness: options.lateness,
-      overlapsSyncs: options.overlapsSyncs,
       onBatch,
     });
     this.#compactor = this.#createCompactor();

@@ -60,11 +60,6 @@ export interface SegmentStoreOptions {
    * (platform/batch-delay.ts). Default: 0.
    */
   readonly cpuUtilization?: () => number;
-  /**
-   * Whether a lone shard and its row may be synced at once. After a power cut, releases up to 0.5.0 would
-   * index such a row without its fragments. Default: never.
-   */
-  readonly overlapsSyncs?: () => boolean;
   readonly lateness?: IndexFlushLimits;
   /** Background compaction. If absent, compaction runs only when `compact` is called. */
   readonly compaction?: CompactionSettings;
@@ -114,7 +109,6 @@ export function checkOptions(options: SegmentStoreOptions): CheckedOptions {
     directBytesMin: DIRECT_BYTES_MIN,
     takePageCache: () => false,
     cpuUtilization: () => 0,
-    overlapsSyncs: () => false,
     lateness: LATENESS,
     ...options,
   };

@@ -66,7 +66,6 @@ export function openOn(
     segmentBytesMax: SEGMENT_BYTES_MAX,
     inlineBytesMax: INLINE_BYTES_MAX,
     directBytesMin: Infinity,
-    overlapsSyncs: () => true,
     lateness: LATENESS,
     watermarks: { nearFull: 0, full: 0 },
     ...options,

@@ -65,7 +65,6 @@ test.each([
   { name: '4 MiB', lengthBytes: 4 * MIB, syncs: 1, all: 2 },
   { name: '2 MiB with direct I/O', lengthBytes: 2 * MIB, syncs: 1, all: 2, directBytesMin: 1 },
   { name: '5 MiB', lengthBytes: 5 * MIB, syncs: 2, all: 3 },
-  { name: '1 MiB that 0.5.0 may open', lengthBytes: MIB, syncs: 2, all: 3, overlapsSyncs: () => false },
 ])(
   'a lone commit of $name waits for $all disk calls in series, of which $syncs sync',
   async ({ lengthBytes, syncs, all, ...options }) => {

@@ -80,7 +80,6 @@ type DeleteTask = Waiting<readonly ShardKey[], number>;
 export interface CommitterParts extends PublisherParts {
   readonly nonces: NonceSource;
   readonly batchDelay: BatchDelay;
-  readonly overlapsSyncs: () => boolean;
   /** Called for every batch with the number of its operations. */
   readonly onBatch: (operations: number) => void;
 }
@@ -173,8 +172,7 @@ export class Committer {
     const [only] = tasks;
     if (only === undefined || tasks.length > 1) return false;
     const { extent, expects, segment } = only.request;
-    if (!maySyncWithRow(extent) || expects.kind !== 'absent' || segment.hasStrayRows) return false;
-    return this.#parts.overlapsSyncs();
+    return maySyncWithRow(extent) && expects.kind === 'absent' && !segment.hasStrayRows;
   }
 
   async #finish(

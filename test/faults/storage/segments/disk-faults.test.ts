@@ -66,7 +66,7 @@ describe('group commit', () => {
 
   test.each([
     [65_536, ['pwrite idx', 'datasync idx']],
-    [65_537, ['pwrite seg', 'datasync seg', 'pwrite idx', 'datasync idx']],
+    [65_537, ['pwrite seg', 'pwrite idx', 'datasync seg', 'datasync idx']],
   ])('makes a shard of %d bytes visible only after %j', async (lengthBytes, steps) => {
     await inTemporaryDirectory(async (directory) => {
       const files = new FaultyFiles();

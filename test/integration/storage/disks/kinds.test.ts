@@ -77,16 +77,10 @@ test('detection follows partitions and device-mapper, and does not trust virtual
   expect(await kindOfDevice(42n, sysfs)).toBeUndefined();
 });
 
-test('a kind is shown at once, but stored, published and set only after the upgrade is finalized', async () => {
-  node.isFinalized = false;
+test('a kind is shown, stored, published and set', async () => {
   await start('ssd', 'hdd');
   await node.add(3);
   expect(kinds()).toEqual(['ssd', 'hdd', undefined]);
-  expect(await storedKinds()).toEqual([undefined, undefined, undefined]);
-  expect(node.offers.at(-1)).not.toHaveProperty('diskKinds');
-  await expect(node.ask({ action: 'set', disk: '3', kind: 'hdd' })).rejects.toThrow('upgrade finalize');
-  node.isFinalized = true;
-  await node.disks.storeDetectedKinds();
   expect(await storedKinds()).toEqual(['ssd', 'hdd', undefined]);
   await node.ask({ action: 'set', disk: '3', kind: 'hdd' });
   expect(node.offers.at(-1)).toMatchObject({ disks: 3, diskKinds: { ssd: { disks: 1 }, hdd: { disks: 2 } } });
