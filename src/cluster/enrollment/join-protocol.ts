@@ -32,9 +32,6 @@ export const JOIN_REQUEST_BYTES_MAX = 4096;
 export const JOIN_FILES_BYTES_MAX = 4 * 1024 * 1024;
 export const JOIN_REPLY_BYTES_MAX = 2 * JOIN_FILES_BYTES_MAX;
 
-export const ROLES_NEED_FINALIZE =
-  '--no-s3 and --no-storage need a cluster whose upgrade is finalized. Follow "predastore upgrade status" on a node, then repeat the command.';
-
 const hex = (bytes: number): Check<string> =>
   that(text, (value) => value.length === 2 * bytes && /^[0-9a-f]*$/.test(value));
 const port = that(count, (value) => value >= 1 && value <= 65_535);
@@ -63,9 +60,9 @@ export const joinRequestFields = fields(
     shardPort: port,
     domain: text,
     weight,
-    /** The highest cluster version that the machine supports. Releases before 0.4.0 do not send it. */
+    /** The highest cluster version that the machine supports. */
     clusterVersion: count,
-    /** The only role that the node is to have. Releases before 0.4.0 ignore it. */
+    /** The only role that the node is to have. */
     onlyRole: oneOf('storage', 'gateway'),
     /** If the address belongs to a storage node, the machine is that node and has lost all of its files. */
     recovers: flag,

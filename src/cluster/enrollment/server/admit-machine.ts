@@ -29,7 +29,6 @@ import { nodeId } from '../../../base/core/ids.ts';
 import { predastoreVersion } from '../../../base/platform/version.ts';
 import { NODE_FILES } from '../installed-node.ts';
 import {
-  ROLES_NEED_FINALIZE,
   sha256Of,
   type CheckReply,
   type JoinReply,
@@ -129,9 +128,7 @@ function requireSecret({ tokens, tokenKey }: EnrollmentParts, tokenId: string, s
 }
 
 /** The node of an earlier release would use up the token, and then refuse the metadata. */
-function requireRelease({ members }: EnrollmentParts, { clusterVersion = 0, onlyRole }: JoinRequest): void {
-  // Another node may answer the next step, and one of an earlier release would give the machine both roles.
-  if (onlyRole !== undefined && !members.isFinalized) throw invalidRequest(ROLES_NEED_FINALIZE);
+function requireRelease({ members }: EnrollmentParts, { clusterVersion = 0 }: JoinRequest): void {
   if (clusterVersion >= members.clusterVersion) return;
   throw invalidRequest(
     `this machine has an earlier release than the cluster. Install ${predastoreVersion()}, then repeat the command.`,

@@ -13,7 +13,7 @@ export interface EnrollmentParts
   extends Pick<Runtime, 'clock' | 'random' | 'logger'>, Pick<AddedSpaceParts, 'statusOf'> {
   readonly settings: Pick<NodeSettings, 'encryptionKeyFile' | 'clusterKeyFile' | 'tls'>;
   readonly layout: Pick<ClusterLayout, 'self' | 'file' | 'config' | 'node' | 'record' | 'change'>;
-  readonly members: Pick<MemberTable, 'list' | 'ring' | 'cluster' | 'isFinalized' | 'clusterVersion'>;
+  readonly members: Pick<MemberTable, 'list' | 'ring' | 'cluster' | 'clusterVersion'>;
   readonly time: TrustedTime;
   readonly tokens: JoinTokenTable;
   /** Derived from the cluster key with which the node started. */

@@ -29,11 +29,6 @@ export async function createToken(
   { id, digest, expires_ms: expiresMs, ca_sha256: caSha256, uses = 1 }: RequestOf<'AdminCreateJoinToken'>,
 ): Promise<ReplyOf<'AdminCreateJoinToken'>> {
   const { layout, tokens, time, logger } = parts;
-  // A node of an earlier release knows neither the digest nor the claims of such a token.
-  if (uses > 1 && !parts.members.isFinalized)
-    throw invalidRequest(
-      '--uses needs a cluster whose upgrade is finalized. Follow "predastore upgrade status", or create one token for each machine.',
-    );
   const endpoints = joinEndpointsOf(layout.config, layout.self);
   await collectNodeFiles(parts);
   if (caSha256 !== fingerprintOf(parts.authority.pem))

@@ -18,7 +18,7 @@ import { systemRandom } from '../../../base/platform/random.ts';
 import { generateNodeKey, loadNodeKey } from '../../../net/transport/node-key.ts';
 import { requestForEmptyDirectory } from '../../node-recovery/recovery-request.ts';
 import { NODE_FILES } from '../installed-node.ts';
-import { fingerprintOf, ROLES_NEED_FINALIZE, sha256Of, type JoinRequest } from '../join-protocol.ts';
+import { fingerprintOf, sha256Of, type JoinRequest } from '../join-protocol.ts';
 import { type Endpoint, type JoinToken } from '../tokens/join-token.ts';
 import { requireFreeListeners } from './first-node.ts';
 import { JoinClient, type JoinClock } from './join-client.ts';
@@ -57,7 +57,6 @@ export async function setUpJoiningNode(
   const space = { totalBytes, availableBytes };
   const machine = { ...withoutUndefined(wanted), host, peerId, retrySecret, space };
   const { listeners, natsServers, ports, onlyRole, parity } = await client.check(machine);
-  if (onlyRole !== wanted.onlyRole) throw invalidConfig(ROLES_NEED_FINALIZE);
   if (parity !== wanted.parity)
     throw invalidConfig(
       '--parity and --no-parity need nodes of this release. Upgrade them, or omit the option.',

@@ -18,7 +18,6 @@ import {
   withRevoked,
   withToken,
 } from '../../../../src/cluster/enrollment/tokens/token-rules.ts';
-import { createToken } from '../../../../src/cluster/enrollment/server/token-admin.ts';
 import { DAY_MS } from '../../../../src/base/platform/clock.ts';
 
 const TOKEN = {
@@ -101,12 +100,6 @@ describe('the record of the tokens', () => {
     expect(() => withClaim(twice, { ...applicant, retryDigest: 't' }, facts)).toThrow(
       /already used 2 times, last by node 5/,
     );
-  });
-
-  test('gets no reusable token before the upgrade is finalized', async () => {
-    const parts = { members: { isFinalized: false } } as Parameters<typeof createToken>[0];
-    const request = { id: 'a', digest: 'd', ca_sha256: 'c', expires_ms: 1000, uses: 2 };
-    await expect(createToken(parts, request)).rejects.toThrow(/upgrade is finalized/);
   });
 
   test('counts a reusable token once for each use in its limits', () => {
