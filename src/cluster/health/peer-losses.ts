@@ -7,7 +7,6 @@ import { fields, flag, mapOf, text } from '../../contracts/stored-fields.ts';
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { json, PeerEndpoint, plainText, type Subscription } from '../../net/bus/peer-endpoint.ts';
 import type { NodeLosses } from '../../objects/maintenance/lost/loss-reports.ts';
-import type { AskNode } from './observe.ts';
 
 const LOSSES = new PeerEndpoint<string, NodeLosses>({
   subject: 's3.losses',
@@ -21,11 +20,8 @@ const INCOMPLETE: NodeLosses = { isComplete: false, buckets: {} };
 
 export interface PeerLossesParts {
   readonly connection: Pick<BusConnection, 'ask' | 'subscribe'>;
-  readonly ask: AskNode;
   readonly clock: Clock;
   readonly members: () => ReadonlySet<NodeId>;
-  /** Whether a member may run a release that does not answer here. */
-  readonly mayHaveEarlierNodes: () => boolean;
   /** How many nodes may be down while every object is readable. */
   readonly tolerated: () => number;
 }
@@ -59,14 +55,8 @@ export class PeerLosses {
     return replies.length - counts.length > tolerated() ? [INCOMPLETE] : counts;
   }
 
-  /** Undefined if the node is down. Releases up to 0.8.0 tell only how many objects are unreadable. */
-  async #ask(node: NodeId): Promise<NodeLosses | undefined> {
-    const { connection, ask, mayHaveEarlierNodes } = this.#parts;
-    const reply = await LOSSES.at(node).askIfReachable(connection, '');
-    if (reply !== undefined || !mayHaveEarlierNodes()) return reply;
-    const status = await ask(node, 'AdminStatus');
-    return (
-      status && { isComplete: (status.lost_objects ?? status.unavailable_objects) === undefined, buckets: {} }
-    );
+  /** Undefined if the node is down. */
+  #ask(node: NodeId): Promise<NodeLosses | undefined> {
+    return LOSSES.at(node).askIfReachable(this.#parts.connection, '');
   }
 }

@@ -6,7 +6,6 @@ import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import { storageNodes } from '../../contracts/config/config.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { VERSION_6 } from '../../contracts/cluster-version.ts';
 import { askOverBus } from './observe.ts';
 import { PeerLosses } from './peer-losses.ts';
 import { recordFaultOf } from '../../objects/maintenance/lost/find-unreadable.ts';
@@ -84,10 +83,8 @@ export function startLostObjects(plan: LostObjectsPlan, { clock, random, logger 
   if (objects.recordProbe !== undefined) objects.recordProbe.faultOf = recordProbeOf(parts);
   const peers = new PeerLosses({
     connection: bus.control,
-    ask,
     clock,
     members: membersNow,
-    mayHaveEarlierNodes: () => metadata.members.clusterVersion < VERSION_6,
     tolerated: () => toleratedBy(maintenance),
   });
   const serving = peers.serve(plan.self, () => maintenance.nodeLosses);
