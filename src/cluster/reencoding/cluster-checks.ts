@@ -21,10 +21,6 @@ export interface Observation {
   /** A node that is not in the ring stores no new shards, but it serves reads. */
   readonly reports: Reports;
   readonly watermark: Config['watermark'];
-  /** Why some node could not read re-encoded objects. */
-  readonly missingSupport?: string | undefined;
-  /** False while a node of an earlier release makes every move a rewrite. */
-  readonly mayRelabel: boolean;
 }
 
 /** The factor by which the stored shards will grow, or the bytes that will be added to them. */
@@ -78,7 +74,7 @@ export function refusalOf(
     const cause = `RS ${codeName(layout)} needs ${width} ${placesOf(all)}, and the running nodes have ${left}`;
     return `${silence}. ${cause}. Start every node${advice === undefined ? '' : `, or ${advice}`}.`;
   }
-  return observation.missingSupport ?? missingRoom(running, layout, growth, reserveOf(observation));
+  return missingRoom(running, layout, growth, reserveOf(observation));
 }
 
 /** Why no blob should be re-encoded to the layout right now. */
@@ -88,11 +84,7 @@ export function obstacleOf(
   needsRoom = true,
 ): string | undefined {
   const obstacle = missingNodes(observation, layout);
-  return (
-    obstacle ??
-    (needsRoom ? shortageOf(observation, layout, reserveOf(observation)) : undefined) ??
-    observation.missingSupport
-  );
+  return obstacle ?? (needsRoom ? shortageOf(observation, layout, reserveOf(observation)) : undefined);
 }
 
 /**
@@ -103,9 +95,7 @@ export function obstacleToWidening(observation: Observation, layout: BlobLayout)
   const obstacle = missingNodes(observation, layout);
   if (obstacle !== undefined)
     return silentNodesOf(observation, layout).length > 0 ? WIDENING_WAITS : obstacle;
-  return (
-    shortageOf(observation, layout, reserveAt('full', observation.watermark)) ?? observation.missingSupport
-  );
+  return shortageOf(observation, layout, reserveAt('full', observation.watermark));
 }
 
 /** Why blobs must not get the wider code unless an operator has asked for it. */

@@ -11,7 +11,6 @@
 import { errorCodeOf, messageOf, PredastoreError, type ErrorCode } from '../../base/core/errors.ts';
 import { runInSlices, type Steps } from '../../base/platform/steps.ts';
 import type { TakeBytes } from '../../base/scheduler/work.ts';
-import { mayRelabel } from '../../contracts/cluster-version.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { BlobContext } from '../../objects/object-context.ts';
@@ -64,7 +63,7 @@ export class Relabeller {
 
   async #relabel(source: BlobRecord, layout: BlobLayout, pace: TakeBytes): Promise<BlobRecord | undefined> {
     const { ring, logger } = this.#parts.objects;
-    const blob = mayRelabel(this.#parts.metadata.members) ? relabelled(source, layout, ring) : undefined;
+    const blob = relabelled(source, layout, ring);
     if (blob === undefined || !(await runInSlices(this.#isWantedByAll(source, blob)))) return undefined;
     try {
       return (await this.#moveShards(source, blob, pace)) ? blob : undefined;

@@ -4,7 +4,6 @@ import type { ClusterRing } from '../cluster-ring.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { mayRelabel, missingSupport } from '../../contracts/cluster-version.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../../objects/object-context.ts';
@@ -65,8 +64,6 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
         ageMsMax,
       ),
       watermark: layout.config.watermark,
-      missingSupport: missingSupport(metadata.members, ring.record.nodes),
-      mayRelabel: mayRelabel(metadata.members),
     };
   };
   const reencoder = new Reencoder({

@@ -94,8 +94,6 @@ export interface ClassMoves extends Amount {
 interface InPlace {
   /** The share of them that is on that kind already. */
   readonly share: number;
-  /** Whether a blob that has its erasure code keeps those shards. */
-  readonly mayRelabel: boolean;
 }
 
 export class Census {
@@ -153,7 +151,7 @@ export class Census {
       const isThere = usesAllDisks(to) || usesSameDisks(from, to);
       const there = isThere ? 1 : Number(usesAllDisks(from)) * (inPlace?.share ?? 0);
       const form = withFullCopies(to, from.fullCopy);
-      const share = inPlace?.mayRelabel === true && differsOnlyInKind(from, form) ? 1 - there : 1;
+      const share = inPlace !== undefined && differsOnlyInKind(from, form) ? 1 - there : 1;
       if (to.name !== name || share === 0) return [];
       const growth = shardBytesOf(tally, form) - there * shardBytesOf(tally, from);
       return { objects: share * tally.objects, bytes: share * tally.bytes, parity: from.m, growth };
@@ -166,10 +164,7 @@ export class Census {
   }
 
   /** Estimates the share for these disks from the used space that blobs with a kind do not explain. */
-  inPlaceOn(
-    { diskKind }: DiskChoice,
-    { reports, mayRelabel }: { readonly reports: Reports; readonly mayRelabel: boolean },
-  ): InPlace {
+  inPlaceOn({ diskKind }: DiskChoice, { reports }: { readonly reports: Reports }): InPlace {
     const disks = [...reports.values()].flatMap((status) => status?.disks ?? []);
     const unexplainedOn = (kind: DiskKind | undefined): number => {
       const named = this.#groups.filter(({ layout }) => kind !== undefined && layout.diskKind === kind);
@@ -180,7 +175,7 @@ export class Census {
       return Math.max(0, used - sumOf(shards, (bytes) => bytes));
     };
     const share = unexplainedOn(diskKind) / Math.max(1, sumOf([...DISK_KINDS, undefined], unexplainedOn));
-    return { share, mayRelabel };
+    return { share };
   }
 
   addRecord(blobs: readonly BlobRecord[], sign = 1): void {

@@ -64,7 +64,6 @@ test.each([
   ['a failed disk', cluster(node(5, disks('active', 'failed'), { disks: 2 }), 5), /has 5 active/],
   ['a silent node', cluster(node(7, null), 7), /node 7.*remove ID --force/],
   ['a node that is not ready', cluster(node(6, { ready: false })), /node 6/],
-  ['an earlier release', { ...cluster(node(6)), missingSupport: 'Upgrade node 6.' }, /Upgrade node 6/],
   ['unknown space', cluster(node(6, { capacity_bytes: undefined })), /Node 6 does not report/],
 ])('4+2 is refused with %s', (_name, observation, reason) => {
   expect(refusalOf(observation, WIDE, 1)).toMatch(reason);
@@ -113,12 +112,11 @@ test('re-encoding waits for a node that neither further disks nor the nodes of a
   ).toBeUndefined();
 });
 
-test('re-encoding goes on without a spare node, and waits for a needed node, for space and for an upgrade', () => {
+test('re-encoding goes on without a spare node, and waits for a needed node and for space', () => {
   const withoutSpare = cluster(node(7, null), 7);
   expect([obstacleOf(withoutSpare, WIDE), workersOf(withoutSpare)]).toEqual([undefined, [1, 2, 3, 4, 5, 6]]);
   expect(obstacleOf(cluster(node(6, null)), WIDE)).toMatch(/only 5 can take shards/);
   expect(obstacleOf(cluster(node(6, { free_fraction: 0.09 })), WIDE)).toMatch(/10 % is free on node 6/);
-  expect(obstacleOf({ ...cluster(node(6)), missingSupport: 'Upgrade node 6.' }, WIDE)).toMatch(/Upgrade/);
 });
 
 test('a class waits only for the disks of its kind, and for each one that a blob needs', () => {

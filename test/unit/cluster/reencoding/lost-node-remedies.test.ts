@@ -115,7 +115,6 @@ class Cluster {
       },
       metadata: {
         blobs: { catchUp: async () => undefined },
-        members: { isFinalized: true },
         buckets: { list: async () => [] },
       },
       survey: { recent: async () => census },

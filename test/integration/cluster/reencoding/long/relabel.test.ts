@@ -2,7 +2,6 @@
 
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { PredastoreError } from '../../../../../src/base/core/errors.ts';
-import { VERSION_3_CAPABILITIES } from '../../../../../src/contracts/cluster-version.ts';
 import { ringWith, rulesWith } from '../../../../support/placement.ts';
 import { NARROW, ReencodingBench } from '../../../../support/reencoding-bench.ts';
 import { until } from '../../../../support/until.ts';
@@ -61,13 +60,6 @@ test('a shard that leaves its kind of disk before the commit keeps the record fr
 
 test('a node of an earlier release causes a rewrite', async () => {
   keep.mockRejectedValue(new PredastoreError('peer-protocol', 'operation 8 is not known'));
-  expect(await bench.pass(ON_SSD)).toEqual([]);
-  expect(await bench.blobs()).toMatchObject([{ diskKind: 'ssd', origin: source.write }]);
-});
-
-test('beside a member that would not notice a new label, the blob gets a new write id', async () => {
-  const member = { v: 1, id: 9, host: 'h', port: 9, peerId: 'p9', startedAt: '2026-01-01T00:00:00.000Z' };
-  await bench.plane.members.register({ ...member, capabilities: VERSION_3_CAPABILITIES });
   expect(await bench.pass(ON_SSD)).toEqual([]);
   expect(await bench.blobs()).toMatchObject([{ diskKind: 'ssd', origin: source.write }]);
 });
