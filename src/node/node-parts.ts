@@ -70,7 +70,6 @@ import { bootId } from '../base/platform/boot-id.ts';
 import { ClusterTime } from '../cluster/time/cluster-time.ts';
 import { TimeFile } from '../cluster/time/time-file.ts';
 import { DeletionGate } from '../objects/deletion-gate.ts';
-import { VERSION_5 } from '../contracts/cluster-version.ts';
 
 /** What a storage node has once its metadata is open. */
 interface Base {
@@ -183,7 +182,7 @@ export class NodeParts {
     return { time, gate };
   }
 
-  #startStreamSizes({ bus, metadata }: Base): ReturnType<typeof startStreamSizes> {
+  #startStreamSizes({ bus }: Base): ReturnType<typeof startStreamSizes> {
     const { config, node } = this.#settings;
     const { directory } = this.#resources;
     return startStreamSizes({
@@ -192,7 +191,6 @@ export class NodeParts {
       self: node.id,
       servers: () => natsNodes(config).map(({ id }) => id),
       streams: OWN_STREAMS.filter((stream) => stream !== METADATA_STREAM),
-      mayChange: () => metadata.members.clusterVersion >= VERSION_5,
       diskBytes: async () => (await systemFiles.statfs(directory.nats)).totalBytes,
     });
   }
@@ -208,7 +206,6 @@ export class NodeParts {
       startUsageGauges(metadata.usage, metadata.quotas.shared, this.#runtime),
     );
     await this.#parts.run('stream sizes', () => this.#startStreamSizes(base));
-    this.#timeFile.mayHaveContent = () => metadata.members.clusterVersion >= VERSION_5;
     services.time.isStoreEmpty = () => metadata.blobs.complete && metadata.usage.buckets().length === 0;
     // The peers are reachable by now, and nothing has been dated or deleted yet.
     await services.time.refresh();
@@ -257,14 +254,13 @@ export class NodeParts {
     { bus, metadata, disks }: Pick<StorageParts, 'bus' | 'metadata' | 'disks'>,
   ): Promise<Pick<StorageParts, 'recovery' | 'maintenanceState'>> {
     const maintenanceState = present(this.#maintenanceState, 'the maintenance state');
-    const plan = { self: this.#settings.node.id, metadata, disks, gate, maintenanceState };
+    const plan = { self: this.#settings.node.id, metadata, disks, gate };
     const recovery = await this.#parts.run('recovery state', () =>
       RecoveryState.start({
         ...this.#runtime,
         ...plan,
         statuses,
         connection: bus.control,
-        ask: askOverBus(bus),
       }),
     );
     return { recovery, maintenanceState };

@@ -1,7 +1,7 @@
 // Keeps a node's timeline across restarts, in the file `trusted-time` of its data directory.
 //
-// Until the upgrade is finalized, the file is empty and its modification time is the proven time. All gaps
-// then become one at each start. An outdated file is safe, because it only makes deletions late.
+// Below cluster version 5 the file was empty, and its modification time was the proven time. An outdated file
+// is safe, because it only makes deletions late.
 
 import { open, readdir, readFile, rename, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -20,12 +20,9 @@ const gap = fields({ endMs: count, lengthMs: count, plausibleMs: count }, {});
 const SAVED = fields({ provenMs: count, gaps: list(gap) }, {});
 
 export class TimeFile {
-  /** Whether the cluster version allows the file to have content. */
-  mayHaveContent = (): boolean => false;
   readonly #directory: DataDirectory;
   readonly #path: string;
   readonly #logger: Logger;
-  #hadContent = false;
 
   constructor(directory: DataDirectory, logger: Logger) {
     this.#directory = directory;
@@ -38,7 +35,6 @@ export class TimeFile {
     const content = await ifExists(readFile(this.#path, 'utf8'));
     if (content !== undefined && content !== '') {
       const saved = parseRecord(SAVED, content);
-      this.#hadContent = true;
       if (typeof saved !== 'string') return saved;
       this.#logger.warn('the file with the trusted time is damaged; using its modification time', {
         reason: saved,
@@ -53,7 +49,7 @@ export class TimeFile {
     const temporary = `${this.#path}.new`;
     const file = await open(temporary, 'w', PRIVATE_MODE);
     try {
-      if (this.#hadContent || this.mayHaveContent()) await file.writeFile(recordText(saved));
+      await file.writeFile(recordText(saved));
       await file.utimes(new Date(saved.provenMs), new Date(saved.provenMs));
       await file.sync();
     } finally {

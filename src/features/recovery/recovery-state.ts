@@ -3,7 +3,6 @@
 
 import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import type { AskNode } from '../../cluster/health/observe.ts';
 import {
   GATED_STEPS,
   RELEASES_MAX,
@@ -23,7 +22,6 @@ import { cancelPendingDeletions } from './pending-key-deletions.ts';
 export interface RecoveryStateParts extends DiskHoldsParts {
   readonly metadata: MetadataPlane;
   readonly gate: DeletionGate;
-  readonly ask?: AskNode;
 }
 
 export class RecoveryState {

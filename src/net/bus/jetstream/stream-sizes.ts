@@ -34,8 +34,6 @@ export interface StreamSizesOptions extends Pick<Runtime, 'clock' | 'logger'> {
   /** The nodes that run an embedded server. */
   readonly servers: () => readonly number[];
   readonly streams: readonly string[];
-  /** False while a rollback is possible, because earlier releases never raise a limit again. */
-  readonly mayChange: () => boolean;
   readonly diskBytes: () => Promise<number>;
 }
 
@@ -61,7 +59,7 @@ export function startStreamSizes(options: StreamSizesOptions): Pick<Task, 'stop'
 /** Returns the pause until the next check, if that is not the usual one. */
 export async function fitStreams(options: StreamSizesOptions): Promise<number | undefined> {
   const { connection, self, servers, streams, logger } = options;
-  if (!servers().includes(self) || !options.mayChange()) return undefined;
+  if (!servers().includes(self)) return undefined;
   const shareBytes = Math.max(
     STREAM_BYTES_MIN,
     MIB * Math.floor(((await options.diskBytes()) * DISK_SHARE) / MIB),

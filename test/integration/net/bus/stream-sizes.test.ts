@@ -26,7 +26,7 @@ afterAll(async () => {
 async function streamWith(name, config) {
   await manager.streams.add({ name, subjects: [name], max_bytes: 256 * MIB, ...config });
   for (let sent = 0; sent < 20; sent += 1) await manager.jetstream().publish(name, Buffer.alloc(500_000));
-  return async (self, diskGib, servers = [1, 2], mayChange = true) => {
+  return async (self, diskGib, servers = [1, 2]) => {
     const diskBytes = async () => diskGib * 1024 * MIB;
     await fitStreams({
       connection: bus.control,
@@ -34,7 +34,6 @@ async function streamWith(name, config) {
       streams: [name],
       self,
       servers: () => servers,
-      mayChange: () => mayChange,
       diskBytes,
     });
     const info = await manager.streams.info(name);
@@ -44,7 +43,6 @@ async function streamWith(name, config) {
 
 test('the smallest disk limits a stream, until it grows or its server leaves', async () => {
   const fit = await streamWith('events', { discard: 'old' });
-  expect(await fit(1, 1, [1], false)).toEqual({ mib: 256, messages: 20 });
   expect(await fit(3, 1)).toEqual({ mib: 256, messages: 20 });
   expect(await fit(1, 1)).toEqual({ mib: 8, messages: 16 });
   const { metadata } = (await manager.streams.info('events')).config;

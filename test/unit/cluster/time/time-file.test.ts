@@ -21,14 +21,14 @@ beforeEach(async () => {
 afterEach(() => rm(base, { recursive: true }));
 
 test('version 1 is written and read as in the golden sample', async () => {
-  file.mayHaveContent = () => true;
   await file.write(SAVED);
   expect(await readFile(path, 'utf8')).toBe(await readFile(GOLDEN, 'utf8'));
   expect(await file.read()).toMatchObject(SAVED);
 });
 
-test('the file stays empty until the upgrade is finalized, and still keeps the proven time', async () => {
-  await file.write(SAVED);
+test('an empty file from below cluster version 5 still has the proven time', async () => {
+  await writeFile(path, '');
+  await utimes(path, new Date(provenMs), new Date(provenMs));
   expect([await readFile(path, 'utf8'), await file.read()]).toEqual(['', { provenMs, gaps: [] }]);
 });
 
