@@ -159,7 +159,6 @@ const UNRESTRICTED = {
   snapshotBuckets: { viewed: () => undefined, resolve: async () => undefined },
   unlistedProxies: { note: () => undefined },
   rateLimits: { limiting: (table) => table, admitTo: () => undefined, copyPacing: () => ({}) },
-  nodesKnowCrcEtags: () => true,
   explicitReplicaPermission: false,
   anyRegion: false,
   defaultCorsOrigins: [],

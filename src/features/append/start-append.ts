@@ -50,7 +50,7 @@ async function append(
   const request = call.parameters as Request & { readonly WriteOffsetBytes: number };
   const { Key: key, WriteOffsetBytes: offsetBytes } = request;
   requireKey(key);
-  const body = withMd5Choice(parts, request, requestBody(request, call, PUT_BYTES_MAX));
+  const body = withMd5Choice(request, requestBody(request, call, PUT_BYTES_MAX));
   const bucket = await authorizeBucket(parts, call, request, 's3:PutObject');
   requireValid(request, call, body.lengthBytes);
   const outcome = await appendToObject(context, {

@@ -16,7 +16,6 @@ import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
 import { natsNodes, storageNodes, type Config } from '../../contracts/config/config.ts';
 import type { LoginCallers } from '../../net/bus/rpc/operation-parts.ts';
 import type { OperationHandler } from '../../net/bus/rpc/operation.ts';
-import { missingSupport } from '../../contracts/cluster-version.ts';
 import { operationNames, operations, type ReplyOf } from '../../contracts/operations.ts';
 import { validateRequest } from '../../contracts/validators.ts';
 import type { NodeId } from '../../base/core/ids.ts';
@@ -49,7 +48,6 @@ import type { Identities } from '../../cluster/start-identities.ts';
 import type { Stores } from './start-objects.ts';
 import { watchIsolation } from '../../cluster/members/isolation-check.ts';
 import { startSharedNats } from '../../cluster/nats-server/start-shared-nats.ts';
-import { startSts } from '../../features/sts/start-sts.ts';
 import type { FeatureOperation, Features } from '../features.ts';
 import { startAccessLog } from '../../features/access-log/start-access-log.ts';
 import { startTraffic } from '../../features/traffic/start-traffic.ts';
@@ -142,7 +140,6 @@ function servicePartsOf(plan: ServicePlan, runtime: Runtime): ServiceParts {
     leases: plan.metadata.leases,
     identities: plan.identities.identities,
     sessions: present(plan.identities.sessions, 'the sessions of a node with a view'),
-    sts: features.started(startSts).sts,
     accounts: plan.identities.accounts,
     nowMs: () => runtime.clock.nowMs(),
     time: plan.time,
@@ -152,7 +149,6 @@ function servicePartsOf(plan: ServicePlan, runtime: Runtime): ServiceParts {
     defaultCorsOrigins: config.s3.defaultCorsOrigins,
     ignoresCannedAcls: config.s3.ignoreCannedAcls,
     minioDialect: config.s3.minioDialect,
-    nodesKnowCrcEtags: () => missingSupport(plan.metadata.members) === undefined,
     blockPublicAccess: config.s3.blockPublicAccess,
     blockCustomerKeys: config.s3.blockCustomerKeys,
     objectOwnership: config.s3.objectOwnership,
@@ -176,7 +172,6 @@ function servicePartsOf(plan: ServicePlan, runtime: Runtime): ServiceParts {
     }),
     definesClasses: () => (config.storageClasses ?? []).length > 0,
     usage: plan.metadata.usage,
-    snapshots: { historyProblem: () => plan.metadata.history.problem() },
     rateLimits: plan.rateLimits,
     unlistedProxies: plan.unlistedProxies,
   };
@@ -341,13 +336,12 @@ function verifierOf({ config, identities }: ServerPlan, { clock }: Runtime): Sig
   return new SignatureVerifier({ credentials, region: config.region, anyRegion: config.s3.anyRegion, clock });
 }
 
-function openIdempotencyStores({ self, bus, metadata }: ServicePlan, runtime: Runtime): IdempotencyStores {
+function openIdempotencyStores({ self, bus }: ServicePlan, runtime: Runtime): IdempotencyStores {
   const { clock, random } = runtime;
   const logger = runtime.logger.child({ part: 'idempotency' });
   const open = (kind: IdempotencyKind): IdempotencyStore => {
     const stream = openIdempotencyBucket({ connection: bus.control, clock, random }, kind);
     return new IdempotencyStore({ stream, clock, random, logger, node: self });
   };
-  const tokens = open('tokens');
-  return { keys: open('keys'), tokens: () => (metadata.members.isFinalized ? tokens : undefined) };
+  return { keys: open('keys'), tokens: open('tokens') };
 }

@@ -108,8 +108,6 @@ export interface ServiceParts {
   readonly unlimitedPages: CounterMetric;
   /** Replica headers need a policy that names the action, even in the bucket's own account. */
   readonly explicitReplicaPermission: boolean;
-  /** Whether every node knows ETags that are made of a CRC (core/etag.ts). */
-  readonly nodesKnowCrcEtags: () => boolean;
   /** New buckets begin with all four switches of a public-access block on. */
   readonly blockPublicAccess: boolean;
   /** New buckets block SSE-C by default. */
@@ -119,9 +117,6 @@ export interface ServiceParts {
   /** Whether the cluster defines storage classes. Absent: it does not. */
   readonly definesClasses?: () => boolean;
   readonly usage: UsageTable;
-  /** Why the cluster cannot use snapshots yet. */
-  readonly snapshots: { readonly historyProblem: () => string | undefined };
-  readonly sts: object;
   readonly rateLimits: RateLimiter;
   /** Learns of each proxy that leaves an address in doubt which a policy needs, for `doctor`. */
   readonly unlistedProxies: { note(address: string): void };

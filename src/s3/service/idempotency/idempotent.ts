@@ -37,8 +37,7 @@ import {
 
 export interface IdempotencyStores {
   readonly keys: IdempotencyStore;
-  /** Undefined until the upgrade is finalized. Until then, the operations that take a token are refused. */
-  readonly tokens: () => IdempotencyStore | undefined;
+  readonly tokens: IdempotencyStore;
 }
 
 /** Makes every mutating operation store its replies, unless they contain a secret. */
@@ -64,9 +63,9 @@ function idempotent(
     const { sessionToken } = call.context;
     const token = tokenOf(call);
     const idempotencyKey = token ?? call.context.idempotencyKey;
-    const store = token === undefined ? stores.keys : stores.tokens();
+    const store = token === undefined ? stores.keys : stores.tokens;
     const put = replacedPutOf(call);
-    if (idempotencyKey === undefined || store === undefined) return handler(call);
+    if (idempotencyKey === undefined) return handler(call);
     requireUsable(call.context, idempotencyKey);
     // This also refuses a session that has ended.
     const identity =

@@ -100,7 +100,7 @@ async function put(
   { barrier, cancellation }: CommitChecks,
 ): ReturnType<TypedHandler<'PutObject'>> {
   requireKey(request.Key);
-  const body = withMd5Choice(parts, request, requestBody(request, call, PUT_BYTES_MAX));
+  const body = withMd5Choice(request, requestBody(request, call, PUT_BYTES_MAX));
   const content = contentOf(request);
   const tagging = taggingOf(request.Tagging);
   const requested = requestedProperties(request);

@@ -7,24 +7,18 @@ import type { ObjectRecord } from '../../../contracts/records.ts';
 import type { IncomingBody } from '../../../base/core/body.ts';
 import { digestInEtag } from '../../../base/core/etag.ts';
 import { invalidRequest } from '../../../contracts/s3-errors.ts';
-import type { ServiceParts } from '../handler.ts';
 import { sentDigest } from './checksums.ts';
 
 /**
- * The ETag stays an MD5 if the request has one to verify anyway. It also does while a node of an earlier
- * version is a member, because that node would replicate the object with its ETag as `Content-MD5`. An empty
- * body keeps its MD5, because `withWholeRange` has no range for it.
+ * The ETag stays an MD5 if the request has one to verify anyway. An empty body keeps its MD5, because
+ * `withWholeRange` has no range for it.
  */
-export function withMd5Choice(
-  parts: ServiceParts,
-  request: Readonly<RequestOf<'PutObject'>>,
-  body: IncomingBody,
-): IncomingBody {
+export function withMd5Choice(request: Readonly<RequestOf<'PutObject'>>, body: IncomingBody): IncomingBody {
   if (request.SkipMD5 !== true) return body;
   if (sentDigest(request) !== 'crc64nvme')
     throw invalidRequest('SkipMD5 needs a CRC64NVME checksum. Add ChecksumCRC64NVME, or leave SkipMD5 out.');
   if (request.ContentMD5 !== undefined || body.lengthBytes === 0) return body;
-  return parts.nodesKnowCrcEtags() ? { skipsMd5: true, ...body } : body;
+  return { skipsMd5: true, ...body };
 }
 
 /**

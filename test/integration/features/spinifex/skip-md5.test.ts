@@ -141,9 +141,6 @@ test('under a customer key the ETag reveals nothing, as usual', async () => {
   expect(result.ETag).not.toMatch(/0{15}5"$/);
 });
 
-test.each([
-  ['a node of an earlier version is a member', { nodesKnowCrcEtags: () => false }, undefined],
-  ['the gateway has no storage', {}, withMd5Always],
-])('the ETag stays an MD5 while %s', async (_, parts, wrap) => {
-  expect((await (await start(parts, wrap)).put()).ETag).toBe(MD5_ETAG);
+test('the ETag stays an MD5 if the gateway has no storage', async () => {
+  expect((await (await start({}, withMd5Always)).put()).ETag).toBe(MD5_ETAG);
 });
