@@ -1,7 +1,7 @@
 // Converts a node's refusal of an admin request to the error, and thus the exit code, of the command.
 
-import { isS3Error, type S3Error } from '../../../contracts/s3-errors.ts';
-import { isPredastoreError, PredastoreError } from '../../../base/core/errors.ts';
+import type { S3Error } from '../../../contracts/s3-errors.ts';
+import { PredastoreError } from '../../../base/core/errors.ts';
 import { CommandError, EXIT, misuse, notFound } from '../command.ts';
 
 /**
@@ -18,10 +18,4 @@ export function commandErrorOf(error: S3Error): Error {
   if (code === 'InsufficientStorage' || status === 409) return new CommandError(EXIT.failed, message, error);
   if (status < 500 && code !== 'RequestTimeout') return misuse(message, error);
   return new PredastoreError('peer-unreachable', message, error);
-}
-
-/** Whether a node of an earlier release has refused a request for a field that it does not know. */
-export function refusesUnknownField(error: unknown): boolean {
-  const cause = isPredastoreError(error) ? error.cause : undefined;
-  return isS3Error(cause) && cause.code === 'ValidationError' && cause.message.includes('unknown field');
 }

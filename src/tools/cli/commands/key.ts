@@ -11,7 +11,6 @@ import type { Input } from '../input.ts';
 import { misuse, notFound, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
-import { refusesUnknownField } from './admin-errors.ts';
 import { changeSetting, NONE, type Values } from './change-setting.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
@@ -78,11 +77,7 @@ async function create(calls: NodeCalls, { flags, account, access, label }: Asked
   };
   // First, so that a failure cannot lose the secret.
   const { notes = [], ...endpoint } = (await findPublicEndpoint(access, calls)) ?? { endpoint: undefined };
-  const made = await sendLimits(
-    asked,
-    (limits) => calls.askAny('AdminCreateKey', { ...request, ...limits }),
-    () => Promise.resolve(''),
-  );
+  const made = await calls.askAny('AdminCreateKey', { ...request, ...asked });
   report(flags, { ...made, ...endpoint }, [
     exportLine('AWS_ACCESS_KEY_ID', made.access_key_id),
     exportLine('AWS_SECRET_ACCESS_KEY', made.secret_access_key),
@@ -150,12 +145,7 @@ async function limit(calls: NodeCalls, asked: Asked): Promise<void> {
     isSameScope || scope !== undefined ? policy : policyWithScope(policy, limits);
   const changed = await changeSetting(asked, {
     read: () => find(calls, id),
-    write: () =>
-      sendLimits(
-        limits,
-        (sent) => calls.askAny('AdminLimitKey', { access_key_id: id, ...sent }),
-        async () => (await find(calls, id)).policy ?? '',
-      ),
+    write: () => calls.askAny('AdminLimitKey', { access_key_id: id, ...limits }),
     compare: (before, after) => ({
       subject: `the key ${id}`,
       before: valuesOf(before),
@@ -174,36 +164,6 @@ function valuesOf({ scope, limited, policy = '', expires }: Key): Values {
       : { '--bucket': scope.buckets, '--read-only': scope.read_only, '--replication': scope.replication }),
     '--expires': expires || 'never',
   };
-}
-
-/**
- * A node of an earlier version refuses a scope as an unknown field. It gets the equivalent policy instead.
- */
-async function sendLimits<Reply>(
-  limits: Limits,
-  send: (limits: Limits) => Promise<Reply>,
-  currentPolicy: () => Promise<string>,
-): Promise<Reply> {
-  try {
-    return await send(limits);
-  } catch (error) {
-    if (!refusesUnknownField(error)) throw error;
-  }
-  const { expires } = limits;
-  const before = await currentPolicy();
-  return send({
-    policy: typedPolicy(() => policyWithScope(before, limits)),
-    ...(expires !== undefined && { expires }),
-  });
-}
-
-/** A scope that is refused is a mistake on the command line. */
-function typedPolicy(build: () => string): string {
-  try {
-    return build();
-  } catch (error) {
-    throw isS3Error(error) ? misuse(messageOf(error)) : error;
-  }
 }
 
 async function revoke(calls: NodeCalls, { flags, id, label }: Asked): Promise<void> {
@@ -226,6 +186,15 @@ function newLimitsIn(flags: Flags): Limits {
   const { buckets = [], read_only: readOnly, replication, ...others } = limits;
   if (replication !== true || readOnly !== undefined) return limits;
   return { ...others, policy: typedPolicy(() => replicatorPolicy(buckets)) };
+}
+
+/** A scope that is refused is a mistake on the command line. */
+function typedPolicy(build: () => string): string {
+  try {
+    return build();
+  } catch (error) {
+    throw isS3Error(error) ? misuse(messageOf(error)) : error;
+  }
 }
 
 function limitsIn(flags: Flags): Limits {
