@@ -36,12 +36,6 @@ const finding = declareFindings({
     remedy: 'Free space on that disk, or replace it.',
     check: 'disks',
   },
-  'mirror-awaits-upgrade': {
-    severity: 'advice',
-    meaning: 'The metadata gets no copy on another disk until the upgrade is complete.',
-    remedy: 'Keep a backup of the metadata elsewhere until then.',
-    check: 'redundancy',
-  },
   'keys-not-sealed': {
     severity: 'advice',
     meaning: 'The encryption key would be lost with a disk whose loss the objects survive.',
@@ -166,12 +160,8 @@ function copiesOf(
 /** What the operator has to do so that the mirrors are of use. */
 export function mirrorLimits(holders: readonly NodeObservation[]): readonly Detection[] {
   const states = holders.flatMap(({ status }) => status?.metadata_mirrors?.state ?? []);
-  const finalize = 'No other disk mirrors the metadata until you run "predastore upgrade finalize".';
   const key = holders.some(({ status }) => (status?.sealed_config?.separate ?? 0) > 0)
     ? "Keep the administrator's secret off this machine. It opens the copies of the encryption key on the disks."
     : 'Keep a copy of the encryption key and the configuration (/etc/predastore) off this machine. No disk can be read without the key.';
-  return detected(
-    states.includes('awaits-finalize') && finding('mirror-awaits-upgrade', [], finalize),
-    holders.length === 1 && states.length > 0 && general('layout', [], key),
-  );
+  return detected(holders.length === 1 && states.length > 0 && general('layout', [], key));
 }

@@ -158,7 +158,6 @@ const CASES = Object.entries({
     ['weak-layout', { all: { critical_domains: ['rack'] }, domains: ['rack', 'rack', 'other'] }],
     ['lower-parity', first({ lowest_parity: 0, reencoding: { state: 'running' } })],
     ['space-unusable', first({ ...LARGE, disks: [{ ...DISK, ...LARGE }] })],
-    ['mirror-awaits-upgrade', first({ metadata_mirrors: { state: 'awaits-finalize' } })],
     [
       'keys-not-sealed',
       {

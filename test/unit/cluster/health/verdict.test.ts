@@ -262,7 +262,6 @@ describe('with several disks', () => {
 
   test.each([
     [undefined, 'the metadata is on one disk only', 'healthy', true],
-    [{ state: 'awaits-finalize', separate: 0 }, 'upgrade finalize', 'healthy', true],
     [{ state: 'current', separate: 0 }, 'the metadata is on one disk only', 'healthy', true],
     [{ state: 'writing', separate: 0 }, 'not up to date yet', 'degraded', false],
     [
