@@ -9,7 +9,6 @@ import {
   NO_LOSSES,
   VERSION_LOSS_HEADER,
 } from '../../../../contracts/replica.ts';
-import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import type { Local } from './local-listing.ts';
 import type { Target } from './target.ts';
 
@@ -75,15 +74,9 @@ export class BucketLosses {
   }
 
   async #ask(question: Question, header: string): Promise<string | undefined> {
-    const headers = await this.#parts.ask({ Bucket: this.#place.bucket, ...question }).catch(unknownMember);
+    const headers = await this.#parts.ask({ Bucket: this.#place.bucket, ...question });
     const answer = headers?.[header];
     if (answer === undefined) this.#parts.onUnknown();
     return answer;
   }
-}
-
-/** Nodes up to 0.8.0 refuse these questions. */
-function unknownMember(error: unknown): undefined {
-  if (isS3Error(error) && error.code === 'ValidationError') return undefined;
-  throw error;
 }

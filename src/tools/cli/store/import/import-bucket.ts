@@ -107,7 +107,7 @@ async function createBucket(Bucket: string, store: Store, { source, report }: Im
   try {
     await store.createBucket({ Bucket, ...(source.isMinio && { AbortAbandonedUploads: true }) }, options);
   } catch (error) {
-    // Nodes up to 0.6.0 refuse that member, as does a cluster before version 5.
+    // Release 0.9.0 refuses that member below cluster version 5.
     if (!source.isMinio || !isS3Error(error) || error.code !== 'ValidationError') throw error;
     await store.createBucket({ Bucket }, options);
     report.note(`${Bucket}: unlike MinIO, it needs a lifecycle rule to remove abandoned uploads`);
