@@ -23,7 +23,7 @@ const replicationSummary = object(
       'Buckets whose rules wait for the review of a recovery; absent if none does.',
     ).optional(),
   },
-  'A recent summary of `s3.admin.replication`; absent before 0.7.0.',
+  'A recent summary of `s3.admin.replication`.',
 );
 
 const metadataServers = list(
@@ -74,15 +74,9 @@ export const adminStatus = operation('AdminStatus', {
       'The limit at which it refuses new objects: `disk`, `memory`, `server`, `account`, `stream` or `unknown`; absent if it accepts them.',
     ).optional(),
     version: text(255, 'Version of the software.').optional(),
-    commit: text(64, 'Commit that it was built from; absent if unknown, as before 0.4.0.').optional(),
-    cluster_version_max: integer(
-      65_535,
-      'Highest cluster version that it supports; absent before 0.4.0.',
-    ).optional(),
-    cluster_version: integer(
-      65_535,
-      'The cluster version; absent until the upgrade to 0.4.0 is finalized.',
-    ).optional(),
+    commit: text(64, 'Commit that it was built from; absent if unknown.').optional(),
+    cluster_version_max: integer(65_535, 'Highest cluster version that it supports.').optional(),
+    cluster_version: integer(65_535, 'The cluster version; absent if none is stored.').optional(),
     earlier_nodes: list(
       65_535,
       integer([1, 65_535]),
@@ -160,7 +154,7 @@ export const adminStatus = operation('AdminStatus', {
     duplicated: flag('Another process has started as this node while one was running.').optional(),
     deletion_holds: deletionHolds,
     machine_findings: machineChecks(
-      'What would prevent its next start or endangers its data; absent if nothing does, and up to 0.7.0.',
+      'What would prevent its next start or endangers its data; absent if nothing does.',
     ).optional(),
     view_problem: text(1024, 'Why the node cannot read from its metadata view; absent if it can.').optional(),
     view_damaged: flag('Its view is corrupt or differs from another one; absent if it is sound.').optional(),
