@@ -5,8 +5,6 @@
 // a stored version, gets that version before a node serves (node/migrations/).
 
 import { PredastoreError } from '../base/core/errors.ts';
-import type { NodeId } from '../base/core/ids.ts';
-import type { NodeRecord } from './records.ts';
 import { count, fields, type TypeOf } from './stored-fields.ts';
 
 /** The first version that is stored. Releases 0.4.0 and 0.5.0 can run such a cluster. */
@@ -25,8 +23,8 @@ export const MINIMUM_VERSION = VERSION_6;
 export const CLUSTER_VERSION = 6;
 
 /**
- * What a node of version 3 announces in its member record. Release 0.3.0 turns a feature off while a member
- * lacks its name, so later releases announce them all as well.
+ * Every node announces these names and the following ones in its member record, because release 0.9.0 turns a
+ * feature off while a member lacks its name.
  */
 export const VERSION_3_CAPABILITIES: readonly string[] = [
   'fast-reads',
@@ -48,8 +46,6 @@ export const IMPORTED_USERS_CAPABILITY = 'imported-users';
 /** The member keeps copies of the KMS keys outside its view (features/kms/copies/key-copies.ts). */
 export const KEY_COPIES_CAPABILITY = 'key-copies';
 
-const REMOVAL = 'or remove a lost one with predastore node remove --force';
-
 /** What is dated before `untilMs` may have been written at `version`, which is 0 if none was stored. */
 export const earlierVersionFields = fields({ version: count, untilMs: count }, {});
 
@@ -60,51 +56,6 @@ export interface VersionRecord {
   readonly finalizedMs?: number;
   /** Absent in a new cluster, and in one that release 0.9.0 has finalized. */
   readonly earlier?: TypeOf<typeof earlierVersionFields>;
-}
-
-interface Members {
-  readonly isFinalized: boolean;
-  list(): readonly Pick<NodeRecord, 'id' | 'capabilities'>[];
-}
-
-/**
- * Returns why the cluster has not reached version 3, with the remedy, or undefined if it has. The nodes in
- * `required` must have registered. Snapshots, the change feed, sessions, webhooks, fast reads, CRC ETags and
- * re-encoding need that version.
- */
-export function missingSupport(
-  members: Members,
-  required: readonly { readonly id: NodeId }[] = [],
-): string | undefined {
-  if (members.isFinalized) return undefined;
-  const missing = missingCapabilities(members, VERSION_3_CAPABILITIES);
-  if (missing !== undefined) return missing;
-  const registered = members.list();
-  const unknown = required.filter((node) => !registered.some(({ id }) => id === node.id));
-  if (unknown.length === 0) return undefined;
-  return `${releaseOn(unknown)} is unknown. Start every node once, ${REMOVAL}.`;
-}
-
-/** Names the members that lack one of the capabilities, with the remedy. Undefined if there is none. */
-export function missingCapabilities(
-  members: Pick<Members, 'list'>,
-  needed: readonly string[],
-): string | undefined {
-  const outdated = members
-    .list()
-    .filter(({ capabilities = [] }) => !needed.every((name) => capabilities.includes(name)));
-  if (outdated.length === 0) return undefined;
-  return `${releaseOn(outdated)} does not support this feature. Upgrade every node, ${REMOVAL}.`;
-}
-
-/** A node of release 0.4.0 would report a relabelled blob as remaining until it starts again. */
-export function mayRelabel(members: Members): boolean {
-  return missingCapabilities(members, [RELABEL_CAPABILITY]) === undefined;
-}
-
-function releaseOn(nodes: readonly { readonly id: NodeId }[]): string {
-  const ids = [...new Set(nodes.map(({ id }) => id))];
-  return `The release on ${ids.length === 1 ? 'node' : 'nodes'} ${ids.join(', ')}`;
 }
 
 /** Throws `server-unsuitable` if a later release has finalized `what`. */

@@ -38,7 +38,7 @@ export type Step =
   | 'putPart';
 
 export class MemoryMetadata implements MetadataStore {
-  readonly members = { isFinalized: true, clusterVersion: 6 };
+  readonly members = { clusterVersion: 6 };
   revision = 0;
   readonly owed: RepairEntry[] = [];
   /** Writes that the orphan collector has marked. */

@@ -121,7 +121,7 @@ export class MetadataPlanes {
 /** Makes a new cluster look as if the release 4a6b62f had created it: without a cluster version. */
 export async function removeClusterVersion({ plane, bus }: Pick<TestPlane, 'plane' | 'bus'>): Promise<void> {
   await (await new Kvm(bus.control.nats).open('s3')).delete('_m.version');
-  await until(() => Promise.resolve(!plane.members.isFinalized));
+  await until(() => Promise.resolve(plane.members.clusterVersion === 0));
   await (await jetstreamManager(bus.control.nats)).streams.update(METADATA_STREAM, unlimitedHistory(1));
 }
 

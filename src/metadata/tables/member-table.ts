@@ -80,14 +80,9 @@ export function memberTable(parts: TableParts, disclosures: Pick<Disclosures, 'j
       return view.decoded.version?.record;
     },
 
-    /** Whether the formats of cluster version 4 may be written. Later formats depend on `clusterVersion`. */
-    get isFinalized(): boolean {
-      return view.decoded.isFinalized;
-    },
-
-    /** When `isFinalized` became true: Infinity until then, and 0 if the cluster has not stored a time. */
+    /** When an upgrade first stored a version, or 0. */
     get finalizedMs(): number {
-      return view.decoded.isFinalized ? (view.decoded.version?.record.finalizedMs ?? 0) : Infinity;
+      return view.decoded.version?.record.finalizedMs ?? 0;
     },
 
     /** Which nodes take new shards, as of the local view; undefined until it was ever changed. */

@@ -5,7 +5,7 @@
 import { LRUCache } from 'lru-cache';
 import type { TailBatch } from '../../net/bus/jetstream/stream-tail.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
-import { VERSION_4, type VersionRecord } from '../../contracts/cluster-version.ts';
+import type { VersionRecord } from '../../contracts/cluster-version.ts';
 import type {
   AccessKeyRecord,
   BucketRecord,
@@ -115,7 +115,7 @@ export class DecodedTables {
     return this.#cluster.get(CLUSTER_SUBJECT);
   }
 
-  /** The cluster version. Undefined in the cluster of an earlier release until the upgrade is finalized. */
+  /** The cluster version. Undefined in the cluster of an early release until a node has raised it. */
   get version(): Versioned<VersionRecord> | undefined {
     return this.#version.get(VERSION_SUBJECT);
   }
@@ -123,11 +123,6 @@ export class DecodedTables {
   /** The number in `version`, or 0. */
   get clusterVersion(): number {
     return this.version?.record.version ?? 0;
-  }
-
-  /** Whether the formats of cluster version 4 may be written. */
-  get isFinalized(): boolean {
-    return this.clusterVersion >= VERSION_4;
   }
 
   /** The last time that the store went back (recovery/history.ts). Undefined if it never has. */

@@ -49,7 +49,7 @@ async function restored(opened) {
 
 test('a new cluster is finalized when it opens, and its backups hold the version', async () => {
   const opened = await planes.open(nats.urls, 1);
-  expect(opened.plane.members.isFinalized).toBe(true);
+  expect(opened.plane.members.clusterVersion).toBe(6);
   expect(await isRefusedByEarlierRelease(opened)).toBe(true);
   const snapshot = await opened.plane.snapshot();
   const record = [...snapshot.records()].find(({ subject }) => subject === VERSION_SUBJECT);
@@ -66,17 +66,17 @@ test('a first start that ended before it stored the version is completed by the 
   const first = await planes.open(nats.urls, 1);
   await removeClusterVersion(first);
   await planes.close(first);
-  expect((await planes.open(nats.urls, 1, first.directory)).plane.members.isFinalized).toBe(true);
+  expect((await planes.open(nats.urls, 1, first.directory)).plane.members.clusterVersion).toBe(6);
 });
 
 test('the cluster of an earlier release is not finalized by a start, a new node or a restore', async () => {
   const first = await clusterOfEarlierRelease();
   const second = await planes.open(nats.urls, 2);
-  expect(second.plane.members.isFinalized).toBe(false);
+  expect(second.plane.members.clusterVersion).toBe(0);
   await planes.close(second);
   await first.plane.members.forget(nodeId(1));
   const again = await restored(first);
-  expect([again.plane.members.isFinalized, await isRefusedByEarlierRelease(again)]).toEqual([false, false]);
+  expect([again.plane.members.clusterVersion, await isRefusedByEarlierRelease(again)]).toEqual([0, false]);
 });
 
 test('a view of an earlier release that has to be rebuilt is not taken for a new cluster', async () => {
@@ -89,14 +89,13 @@ test('a view of an earlier release that has to be rebuilt is not taken for a new
   });
   const again = await planes.open(nats.urls, 1, first.directory);
   await until(async () => again.plane.accessKeys.get('K') !== undefined);
-  expect([again.plane.members.isFinalized, await isRefusedByEarlierRelease(again)]).toEqual([false, false]);
+  expect([again.plane.members.clusterVersion, await isRefusedByEarlierRelease(again)]).toEqual([0, false]);
 });
 
 test('finalizing tells the listeners, can be repeated, and survives a restore', async () => {
   const opened = await clusterOfEarlierRelease();
   const [seen, startMs] = [[] as boolean[], Date.now()];
-  expect(opened.plane.members.finalizedMs).toBe(Infinity);
-  opened.plane.members.onChange(() => seen.push(opened.plane.members.isFinalized));
+  opened.plane.members.onChange(() => seen.push(opened.plane.members.clusterVersion === 6));
   await Promise.all([opened.plane.version.finalize(), opened.plane.version.finalize()]);
   await opened.plane.version.finalize();
   expect([seen, await isRefusedByEarlierRelease(opened)]).toEqual([[true], true]);
@@ -104,7 +103,7 @@ test('finalizing tells the listeners, can be repeated, and survives a restore', 
   expect(Math.abs(finalizedMs - startMs)).toBeLessThan(3_600_000);
   const again = await restored(opened);
   expect(again.plane.members.finalizedMs).toBe(finalizedMs);
-  expect([again.plane.members.isFinalized, await isRefusedByEarlierRelease(again)]).toEqual([true, true]);
+  expect([again.plane.members.clusterVersion, await isRefusedByEarlierRelease(again)]).toEqual([6, true]);
   expect(again.plane.history.completeFrom()).toBeDefined();
 });
 
@@ -118,7 +117,7 @@ test.each([
     const first = await clusterOfEarlierRelease();
     const bucket = await new Kvm(first.bus.control.nats).open('s3');
     await bucket.put('_m.version', readFileSync(`test/golden/upgrade/${file}`));
-    await until(async () => first.plane.members.isFinalized);
+    await until(async () => first.plane.members.clusterVersion === old);
     const opened = await restored(first);
     const { members, version } = opened.plane;
     const inSettings = async () =>
