@@ -113,7 +113,7 @@ export class Deployment {
     await this.health();
     if (code !== '1+0') await this.run(first, `predastore rs set ${code} --wait`);
     this.#classCopies = classCopies;
-    if (release === undefined) await this.defineSecondClass();
+    await this.#defineSecondClass();
     this.saveConfigurations();
     this.ledger = await Ledger.begin(first);
   }
@@ -353,7 +353,7 @@ export class Deployment {
   }
 
   /** Does nothing unless the shape has one. */
-  async defineSecondClass(): Promise<void> {
+  async #defineSecondClass(): Promise<void> {
     const copies = this.#classCopies;
     if (copies === undefined) return;
     this.hasSecondClass = true;
