@@ -64,7 +64,7 @@ export const acceptHeader = message(
     confirm: flag(
       'The caller answers messages with `S3-Stream: confirm`, by which the node paces inline bodies.',
     ).optional(),
-    checksum: flag('The node sends the CRC32C of a raw or streamed body. ').optional(),
+    checksum: flag('The node sends the CRC32C of a raw or streamed body.').optional(),
   },
 );
 

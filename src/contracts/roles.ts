@@ -44,7 +44,7 @@ export const roleFields = fields(
     generation: count,
   },
   {
-    /** How long an access key lasts that a session creates.  */
+    /** How long an access key lasts that a session creates. */
     maxKeySeconds: count,
     /** Set if the tenant manages the role. */
     iam: iamIdentityFields,
@@ -152,7 +152,7 @@ export interface RevokedSessionTable {
   /** No limit refuses it. The revocation is in the view when this resolves. */
   add(id: string): Promise<'added' | 'present'>;
   /**
-   * Like `add`, but also writes a revocation that is present.  A subject
+   * Like `add`, but also writes a revocation that is present. A subject
    * has `atMs`, the time of its revocation.
    */
   addHolder(id: string, atMs?: number): Promise<void>;

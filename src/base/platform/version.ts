@@ -35,7 +35,7 @@ export function installedRelease(): Release {
   return commit === '' ? { version } : { version, commit };
 }
 
-/** Also for the status of a node.  */
+/** Also for the status of a node, which may lack either field. */
 export function releaseText({ version = 'unknown', commit = 'unknown' }: Partial<Release>): string {
   return `${version} (commit ${commit})`;
 }

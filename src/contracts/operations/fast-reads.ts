@@ -49,7 +49,7 @@ export const adminFastReads = operation('AdminFastReads', {
 
 export const adminClusterLeases = operation('AdminClusterLeases', {
   kind: 'change',
-  about: 'Shows, turns on or turns off read leases for all keys of all buckets, including future ones. ',
+  about: 'Shows, turns on or turns off read leases for all keys of all buckets, including future ones.',
   subject: 's3.admin.clusterleases',
   errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
   actions: changeIfPresent('enabled', 'set'),

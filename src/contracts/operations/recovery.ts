@@ -38,7 +38,7 @@ export const adminRecovery = operation('AdminRecovery', {
   request: {
     action: oneOf(
       ['deletions', 'expiring', 'node', 'uploads', 'complete', 'abort', 'resume', 'accept'],
-      '`deletions` reports what the restored rules would delete, `expiring` every recovered version that they will delete or hide, `node` what only the answering node knows, and `uploads` the reopened uploads. `complete` and `abort` end one of those. `resume` allows re-encoding.  Absent: only the state.',
+      '`deletions` reports what the restored rules would delete, `expiring` every recovered version that they will delete or hide, `node` what only the answering node knows, and `uploads` the reopened uploads. `complete` and `abort` end one of those. `resume` allows re-encoding. Absent: only the state.',
     ).optional(),
     upload: object(upload, 'The upload to end, or after which `uploads` continues.').optional(),
     after: object(cursor, 'For `expiring`: the `next` of the last reply.').optional(),
@@ -50,7 +50,7 @@ export const adminRecovery = operation('AdminRecovery', {
     provisional: flag('A recovery awaits acceptance.'),
     since: text(64, 'When it took place.').optional(),
     up_to: counter('Records up to this revision come from it.').optional(),
-    reported_by: counter('The node that has its report. ').optional(),
+    reported_by: counter('The node that has its report.').optional(),
     sessions_ended: flag(
       'It has ended every session, and other sites notice it. False only if it has kept the stream before cluster version 6.',
     ).optional(),
@@ -80,7 +80,7 @@ export const adminRecovery = operation('AdminRecovery', {
         size: counter('The bytes of all parts.'),
         locked: flag('The object would have a retention or a legal hold.'),
         obstacle: text(1024, 'Why `complete` needs `force`.').optional(),
-        last_part: text(64, 'The date of its newest part. ').optional(),
+        last_part: text(64, 'The date of its newest part.').optional(),
         left_open: oneOf(
           ['idle', 'replica'],
           'Why it is not taken for a lost object. Such an upload does not block `accept`.',

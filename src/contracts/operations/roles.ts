@@ -29,7 +29,7 @@ const maxSessionSeconds = integer(
 );
 const maxKeySeconds = integer(
   [ROLE_KEY_SECONDS.min, ROLE_KEY_SECONDS.max],
-  'How long an access key lasts that a session creates. Absent: 30 days. ',
+  'How long an access key lasts that a session creates. Absent: 30 days.',
 ).optional();
 const trusted = (about: string) => list([1, TRUSTED_MAX], text([1, 1024]), about).optional();
 
@@ -155,7 +155,7 @@ export const adminRevokeSession = operation('AdminRevokeSession', {
         subject: text([1, 255], 'The `sub` claim, exactly.'),
         account: text([12, 12], 'Default: every account with that provider.', '^[0-9]{12}$').optional(),
       },
-      'Instead of `access_key_id`: its sessions in all roles, also chained ones. ',
+      'Instead of `access_key_id`: its sessions in all roles, also chained ones.',
     ).optional(),
   },
   reply: {

@@ -32,7 +32,7 @@ const HOUR = new PeerEndpoint({
 const RESENT_SAMPLES = 8;
 /** By then what all nodes did in a sample has been heard. */
 const SETTLED_MS = 2_000;
-/** The highest cluster version that the sender supports.  */
+/** The highest cluster version that the sender supports. */
 const VERSION_HEADER = 'Predastore-Cluster-Version';
 /** A node that has sent nothing for this long has stopped. */
 const SILENCE_MS = 2 * SAMPLE_MS + SETTLED_MS;

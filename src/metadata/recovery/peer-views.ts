@@ -29,9 +29,9 @@ const storedFields = fields(
     isOriginal: flag,
     /** The stream that its stream was restored from. */
     continues: text,
-    /** How long the process has had its view open.  */
+    /** How long the process has had its view open. */
     openForMs: count,
-    /** `predastore recover` has prepared this start.  */
+    /** `predastore recover` has prepared this start. */
     isRecovered: flag,
     /** It restores the stream in this start, and so marks the recovery itself. */
     isRestoring: flag,

@@ -8,7 +8,7 @@
 // Invariants:
 //   D1. Reading on demand needs no more than the reservation made at admission, so every download can finish.
 //   D2. A download pins its blobs until it ends, so they outlive the reclaim grace.
-//   D3. Nodes with a full disk  ignore pins, and keep only open shards. A download whose
+//   D3. Nodes with a full disk ignore pins, and keep only open shards. A download whose
 //       object is replaced therefore also opens its shards and keeps them open, if the budget has room.
 
 import {

@@ -27,7 +27,7 @@ export const EVENT_BUCKETS_MAX = 500;
 export interface LoginCheck {
   readonly user: string;
   readonly password: string;
-  /** Where the connection comes from.  */
+  /** Where the connection comes from. */
   readonly address?: string | undefined;
   /** What a connected login has been granted. It is refused if it may no longer have all of that. */
   readonly events?: EventGrant;

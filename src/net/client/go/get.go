@@ -33,7 +33,7 @@ const (
 	VerifiedByETag Verification = "etag"
 	// VerifiedByTransfer uses the node's CRC32C of the bytes that it has read and authenticated.
 	VerifiedByTransfer Verification = "transfer"
-	// NotVerified checks only the length. 
+	// NotVerified checks only the length.
 	NotVerified Verification = "none"
 )
 
