@@ -1,6 +1,7 @@
 // Checks the text of the project: the width of comments, the files that comments and pages name, and
 // discouraged words. Words are checked in the manual, and in the names, comments and test titles of all
 // TypeScript files. Messages for operators must count with `counted`, and spell an erasure code as K+M.
+// Only the readers of old data and the migrations may name a release before 0.9.0.
 //
 // Usage: node dist/scripts/check/check-prose.js
 
@@ -30,6 +31,20 @@ const DISCOURAGED: readonly (readonly [word: RegExp, replacement: string])[] = [
   [/\bfor good\b/i, 'permanently'],
   [/\bfarewells?\b/i, 'shutdown notice'],
   [/\bglimpse/i, 'peek'],
+];
+
+/** The address 0.0.0.0 and the versions of other programs, such as 2.0.1.0, do not match. */
+const EARLY_RELEASE = /(?<![\w.])0\.[1-8]\.0(?!\.?\d)/;
+/** What these files read or convert was stored by an early release. Nothing else may depend on one. */
+const READERS = [
+  'src/auth/sessions/role-identity.ts',
+  'src/contracts/cluster-version.ts',
+  'src/features/replication/outdated-properties.ts',
+  'src/features/replication/status/version-state.ts',
+  'src/metadata/view/set-aside-views.ts',
+  'src/net/bus/jetstream/history-limits.ts',
+  'src/node/migrations/',
+  'src/objects/removal.ts',
 ];
 
 function pathsIn(directory: string): string[] {
@@ -73,6 +88,13 @@ function messageFaults(line: string): string[] {
   ];
 }
 
+function releaseFaults(line: string): string[] {
+  const [release] = EARLY_RELEASE.exec(line) ?? [];
+  return release === undefined
+    ? []
+    : [`only a reader of old data or a migration may name the release ${release}`];
+}
+
 function lineFaults(path: string, faultsOf: (line: string) => string[]): string[] {
   const lines = readFileSync(path, 'utf8').split('\n');
   return lines.flatMap((line, at) => faultsOf(line).map((fault) => `${path}:${at + 1}: ${fault}`));
@@ -93,7 +115,9 @@ const isTypeScript = (path: string): boolean => path.endsWith('.ts');
 /** The other layers word the errors of protocols, in which S3 fixes the text or only developers read it. */
 const speaksToOperators = (path: string): boolean =>
   /^src\/(tools|cluster|features|contracts|objects\/maintenance|storage\/disks)\/.*\.ts$/.test(path);
+const isReader = (path: string): boolean => READERS.some((start) => path.startsWith(start));
 const faults = [
+  ...SOURCES.filter((path) => !isReader(path)).flatMap((path) => lineFaults(path, releaseFaults)),
   ...SOURCES.filter(speaksToOperators).flatMap((path) => lineFaults(path, messageFaults)),
   ...SOURCES.filter(isTypeScript).flatMap((path) => lineFaults(path, commentFaults)),
   ...[...SOURCES, ...SUPPORT]

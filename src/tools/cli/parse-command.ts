@@ -63,7 +63,7 @@ function optionsAfter(commands: Commands, noun: string): Options {
 }
 
 /**
- * The meaning that a line without a subcommand had in 0.4.0, where it would have another now. The default of
+ * The meaning that a line without a subcommand once had, where it would have another now. The default of
  * `bucket` was `fork`, and `dev up` or `key add` named a configuration file `up` or `add`.
  */
 function releasedDefault(
@@ -86,7 +86,7 @@ function releasedDefault(
   return isCluster ? { ...noun, args: [word] } : undefined;
 }
 
-/** Whether 0.4.0 did not have `word` as a subcommand of the command. */
+/** Whether `word` became a subcommand of the command only after those defaults had changed. */
 function isNewSubcommand({ name, command, typedAs }: Found, word: string): boolean {
   const words = `${typedAs ?? name} ${word}`;
   if (EARLIER_SPELLINGS.has(words)) return false;
