@@ -1,7 +1,7 @@
 // Checks a `predastore` command that a page or a message prints, without running it: it must parse, and must
 // use the spelling of the help.
 //
-//   problemOf('predastore key create')    // '"key create" is spelled "key add"'
+//   problemOf('predastore key create')    // 'predastore key has no subcommand "create". …'
 
 import { messageOf } from '../../src/base/core/errors.ts';
 import { COMMANDS } from '../../src/tools/cli/command-table.ts';
@@ -31,7 +31,6 @@ export function problemOf(text: string, form: Form = 'line'): string | undefined
   if (first === undefined || PLACEHOLDER.test(first) || line.join(' ') === 'help connect') return undefined;
   const found = findCommand(COMMANDS, words);
   if (found === undefined) return `there is no command "${first}"`;
-  if (found.typedAs !== undefined) return `"${found.typedAs}" is spelled "${found.spelling}"`;
   if (form === 'prose' || line[0] === 'help' || line.includes('--help')) return undefined;
   return parsingProblem(withValues(line, form, found.command.choices), form);
 }
@@ -54,13 +53,13 @@ function wordsOf(text: string): string[] {
 function parsingProblem(line: readonly string[], form: Form): string | undefined {
   try {
     const parsed = parseCommand(COMMANDS, line);
-    const { name, flags, typedAs } = parsed;
+    const { name, flags } = parsed;
     const [warning] = form === 'line' ? checkOptions('predastore', COMMANDS[name], parsed) : [];
     if (warning !== undefined) return warning;
     const omitted = Object.entries(optionsOf(COMMANDS[name])).filter(([, text]) => text === '');
-    const earlier = namesOf(Object.fromEntries(omitted)).find((option) => option in flags);
-    if (earlier !== undefined) return `--${earlier} is spelled differently in the help, or left out`;
-    return typedAs === undefined ? undefined : `"${typedAs}" is an earlier spelling`;
+    const hidden = namesOf(Object.fromEntries(omitted)).find((option) => option in flags);
+    if (hidden !== undefined) return `--${hidden} is not in the help`;
+    return undefined;
   } catch (error) {
     return form === 'mention' && OMISSION.test(messageOf(error)) ? undefined : messageOf(error);
   }

@@ -79,8 +79,7 @@ export class BenchCluster {
     });
     const env = { ...process.env, NODE_OPTIONS, PREDA_DIR: directory, NATS_SERVER_BIN: natsServer };
     const program = join(this.#checkout, 'dist/src/bin/predastore.js');
-    // Earlier versions do not have `dev up`.
-    await promisify(execFile)(process.execPath, [program, 'up', '-w', config.file], { env });
+    await promisify(execFile)(process.execPath, [program, 'dev', 'up', '-w', config.file], { env });
     this.#ca = await readFile(certificates.caFile, 'utf8');
     for (const { id } of nodes)
       this.pids.push(present(await this.#local.pidOf(id), `the process of node ${id}`));

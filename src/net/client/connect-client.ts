@@ -21,15 +21,13 @@ export interface ConnectedClient {
  * retries.
  */
 export async function connectClient(options: ConnectOptions): Promise<ConnectedClient> {
-  const logger = options.logger ?? options.log ?? silentLogger;
-  if (options.quic === true) logger.warn('the option quic has no effect: bodies always travel over NATS');
+  const logger = options.logger ?? silentLogger;
   // The library reads the file again for each connection, and skips what it cannot parse.
   if (options.tls?.caFile !== undefined) await readCaFile(options.tls.caFile);
   const { firstServer } = localServerFirst(options.servers, logger);
   const bus = await connectBus({
     clock: systemClock,
     random: systemRandom,
-    ...(options.connectPatienceMs !== undefined && { connectTimeoutMs: options.connectPatienceMs }),
     ...(firstServer !== undefined && { firstServer }),
     ...options,
     logger,
@@ -72,18 +70,12 @@ export interface ConnectOptions {
   readonly inboxPrefix?: string;
   /** How long the first connection may take. Default: 60 s. */
   readonly connectTimeoutMs?: number;
-  /** An earlier name of `connectTimeoutMs`. */
-  readonly connectPatienceMs?: number;
   /** Signs every request (AWS Signature Version 4), which identifies the caller as the owner of the key. */
   readonly signing?: SigningOptions;
-  /** Has no effect; accepted for existing programs. Bodies always travel over NATS. */
-  readonly quic?: boolean;
   /**
    * A login names its address in each request, so that conditions on `aws:SourceIp` can be evaluated. Every
    * node must be upgraded. Default: false.
    */
   readonly sendsAddress?: boolean;
   readonly logger?: Logger;
-  /** An earlier name of `logger`. */
-  readonly log?: NonNullable<ConnectOptions['logger']>;
 }

@@ -43,7 +43,6 @@ export function optionsFrom(environment: Environment): FoundOptions {
     ...(caFile === undefined ? {} : { tls: { caFile } }),
     ...(inboxPrefix === undefined ? {} : { inboxPrefix }),
     ...(given('PREDASTORE_SEND_ADDRESS') === '1' && { sendsAddress: true }),
-    quic: given('PREDASTORE_QUIC') === '1',
   };
 }
 

@@ -56,7 +56,7 @@ export interface MetadataPlan {
   readonly earlierData: () => Promise<string | undefined>;
   /** Where the NATS server of this node writes, when it has one. */
   readonly natsServer: string;
-  /** Where it is (`s3d rebuild-metadata --apply`), a lost stream is restored from the view of this node. */
+  /** If this file exists, a lost stream is restored from the view of this node. */
   readonly restoreMarker: string;
   readonly maintenanceState: MaintenanceState;
   readonly rollback: RollbackPlan;

@@ -59,10 +59,7 @@ export interface Command extends Subcommand {
   readonly subcommands?: Readonly<Record<string, Subcommand>>;
   /** Options that take the place of the first argument. With one of them, the other arguments move up. */
   readonly insteadOfArgument?: readonly string[];
-  /**
-   * The parser reads the options of the other subcommands too, as released versions did. A subcommand refuses
-   * those that its rules do not ignore.
-   */
+  /** The parser reads the options of the other subcommands too, so that a refusal can say whose they are. */
   readonly sharesOptions?: true;
   /** Follows the options in the help. */
   readonly details?: string;

@@ -19,6 +19,4 @@ export interface Input<Declaration> extends Context {
   /** The positional arguments after the subcommand. The required ones are present. */
   readonly args: readonly string[];
   readonly cluster: string | undefined;
-  /** The words that named the command, if the help spells it differently (earlier-spellings.ts). */
-  readonly typedAs: string | undefined;
 }

@@ -72,10 +72,7 @@ export function helpAbout(commands: Commands, line: readonly string[]): string {
   if (words[0] === 'connect') return paragraphs(CONNECTING);
   const found = findCommand(commands, words);
   if (found === undefined) throw unknownCommand(commands, words);
-  const text = helpOf(commands, found);
-  if (found.typedAs === undefined) return text;
-  const note = `\`${found.typedAs}\` is another spelling of \`predastore ${found.spelling}\`.`;
-  return `${paragraphs(note)}\n\n${text}`;
+  return helpOf(commands, found);
 }
 
 function helpOf(commands: Commands, { path, command, subcommand = '' }: Found): string {

@@ -12,12 +12,11 @@ import {
   type Flags,
   type Options,
 } from './command.ts';
-import { EARLIER_SPELLINGS } from './earlier-spellings.ts';
 import type { Input } from './input.ts';
-import { configFileOf, isClusterFile } from './local/config-file.ts';
+import { configFileOf } from './local/config-file.ts';
 import { alternatives, suggestSubcommand, unknownCommand } from './suggestions.ts';
 
-interface ParsedCommand extends Pick<Input<unknown>, 'args' | 'cluster' | 'typedAs'> {
+interface ParsedCommand extends Pick<Input<unknown>, 'args' | 'cluster'> {
   /** The key of the command in the table. */
   readonly name: string;
   readonly subcommand: string;
@@ -39,58 +38,21 @@ export function parseCommand(commands: Commands, line: readonly string[]): Parse
   );
   const words = [noun, ...positionals];
   const given = Object.keys(values);
-  const found = releasedDefault(commands, first, words, given) ?? findCommand(commands, words) ?? first;
+  const found = findCommand(commands, words) ?? first;
   refuseUnknownSubcommand(commands, found);
-  const { name, command, typedAs } = found;
+  const { name, command } = found;
   const subcommand = subcommandOf(found);
   const called = `predastore ${name} ${subcommand}`.trimEnd();
   const stray = given.find((flag) => !allowedFlags(found).includes(flag));
   if (stray !== undefined) throw misuse(`${called} does not take --${stray}. See ${called} --help.`);
   const { values: flags, repeated } = parseOptions(called, rest, optionsOf(command));
-  return { name, subcommand, flags, repeated, typedAs, ...argumentsOf(called, found, given) };
+  return { name, subcommand, flags, repeated, ...argumentsOf(called, found, given) };
 }
 
 /** The options of every command whose words can begin with `noun`. */
 function optionsAfter(commands: Commands, noun: string): Options {
-  const startsWithNoun = (words: string): boolean => words.split(' ')[0] === noun;
-  const respelled = [...EARLIER_SPELLINGS.keys()]
-    .filter(startsWithNoun)
-    .map((words) => findCommand(commands, words.split(' '))?.name);
-  const reached = Object.entries(commands).filter(
-    ([name]) => startsWithNoun(name) || respelled.includes(name),
-  );
+  const reached = Object.entries(commands).filter(([name]) => name.split(' ')[0] === noun);
   return Object.fromEntries(reached.flatMap(([, command]) => Object.entries(optionsOf(command))));
-}
-
-/**
- * The meaning that a line without a subcommand once had, where it would have another now. The default of
- * `bucket` was `fork`, and `dev up` or `key add` named a configuration file `up` or `add`.
- */
-function releasedDefault(
-  commands: Commands,
-  noun: Found,
-  words: readonly string[],
-  flags: readonly string[],
-): Found | undefined {
-  const [, word = '', ...more] = words;
-  if (noun.name === 'bucket' && flags.includes('snapshot') && word !== 'fork' && !isSubcommandLike(word)) {
-    const fork = findCommand(commands, ['bucket', 'fork', ...words.slice(1)]);
-    return fork && { ...fork, typedAs: 'bucket' };
-  }
-  const isCluster =
-    more.length === 0 &&
-    isNewSubcommand(noun, word) &&
-    expectedArguments(noun).join(' ') === '[CLUSTER]' &&
-    flags.every((flag) => allowedFlags(noun).includes(flag)) &&
-    isClusterFile(word);
-  return isCluster ? { ...noun, args: [word] } : undefined;
-}
-
-/** Whether `word` became a subcommand of the command only after those defaults had changed. */
-function isNewSubcommand({ name, command, typedAs }: Found, word: string): boolean {
-  const words = `${typedAs ?? name} ${word}`;
-  if (EARLIER_SPELLINGS.has(words)) return false;
-  return !Object.hasOwn(command.subcommands ?? {}, word) || [...EARLIER_SPELLINGS.values()].includes(words);
 }
 
 /** A cluster in the place of the subcommand selects the default subcommand: `predastore key 3node`. */
@@ -99,16 +61,14 @@ function isSubcommandLike(word: string): boolean {
 }
 
 function refuseUnknownSubcommand(commands: Commands, found: Found): void {
-  const { path, spelling, typedAs = spelling, command } = found;
-  const [word = '', next] = found.args.slice(spelling.split(' ').length - path.split(' ').length);
-  const earlier = [...EARLIER_SPELLINGS.keys()].filter((words) => words.startsWith(`${typedAs} `));
+  const { path, command } = found;
+  const [word = '', next] = found.args;
   const known = Object.keys(subcommandsAt(commands, path));
-  if (known.length + earlier.length === 0 || !isSubcommandLike(word)) return;
-  const hint = suggestSubcommand(commands, typedAs, word, next);
+  if (known.length === 0 || !isSubcommandLike(word)) return;
+  const hint = suggestSubcommand(commands, path, word, next);
   // The word after `dev` or `tasks` may be meant as a cluster. The handler says where it has looked for it.
   if (hint === '' && command.subcommands === undefined && next === undefined) return;
-  const list = known.length === 0 ? `See predastore ${path} --help.` : `It has: ${known.join(', ')}.`;
-  throw misuse(`predastore ${typedAs} has no subcommand "${word}".${hint} ${list}`);
+  throw misuse(`predastore ${path} has no subcommand "${word}".${hint} It has: ${known.join(', ')}.`);
 }
 
 function subcommandOf({ command, subcommand }: Found): string {

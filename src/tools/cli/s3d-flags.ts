@@ -162,7 +162,7 @@ export function sourcesOf(flags: Flags, environment: Environment): readonly Sour
  * Variables of the native core and of the `predastore` command, and those that Kubernetes sets for a service.
  */
 const OTHER_VARIABLE =
-  /^PREDASTORE_(NATIVE|ACCOUNT|CA|JSON|NATS|NKEY|QUIC|SIGN|(\w+_)?(SERVICE_HOST|SERVICE_PORT\w*|PORT|PORT_\d\w*))$/;
+  /^PREDASTORE_(NATIVE|ACCOUNT|CA|JSON|NATS|NKEY|SIGN|(\w+_)?(SERVICE_HOST|SERVICE_PORT\w*|PORT|PORT_\d\w*))$/;
 
 /** Spinifex's units also set `BASE_PATH`, which has no flag of its own. */
 const SETTING_VARIABLE = /^(PREDASTORE_|SPINIFEX_PREDASTORE_(?!BASE_PATH$))/;

@@ -31,14 +31,12 @@ export const STORE = {
     '--inbox-prefix PREFIX': 'prefix of reply subjects (NATS_INBOX_PREFIX)',
     '--account ACCOUNT': 'account to act as: 12 digits, or on a node its name (PREDASTORE_ACCOUNT)',
     '--sign': 'sign requests, for trust = "signed" (PREDASTORE_SIGN=1)',
-    '--quic': '',
     '--json': 'print results as JSON lines',
     '-q, --quiet': 'suppress messages and progress bars',
   },
   rules: {
     // An empty value overrides the variable.
     mayBeEmpty: ['nkey', 'creds', 'ca', 'inbox-prefix'],
-    ignores: ['quic'],
     overrides: { nkey: ['creds'] },
   },
 } as const;

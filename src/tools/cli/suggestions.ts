@@ -1,11 +1,10 @@
 // Guesses which command was meant by a word that is none: a typing error, the word of another tool, or a verb
-// without its noun. A suggestion always has the spelling of the help.
+// without its noun.
 
 import type { PredastoreError } from '../../base/core/errors.ts';
 import { nearestWord } from '../../base/core/nearest-word.ts';
-import { findCommand, nounsOf, pathsOf, subcommandsAt } from './command-tree.ts';
+import { nounsOf, pathsOf, subcommandsAt } from './command-tree.ts';
 import { misuse, type Commands } from './command.ts';
-import { EARLIER_SPELLINGS, VERB_SYNONYMS } from './earlier-spellings.ts';
 
 /** The words of mc, the AWS CLI, s3cmd, rclone, Garage and the shell, by the command that does the same. */
 const OTHER_COMMANDS = byWord({
@@ -13,11 +12,12 @@ const OTHER_COMMANDS = byWord({
   get: 'download cat',
   cp: 'copy mv',
   ls: 'dir find tree',
-  'bucket add': 'mkdir',
-  'bucket remove': 'rmdir',
+  'bucket add': 'mkdir mb',
+  'bucket remove': 'rmdir rb',
   status: 'info health ping stats ready',
   doctor: 'diagnose',
   du: 'usage size',
+  tasks: 'repair scrub orphans lifecycle backups copies',
   'tasks start repair': 'heal',
   'tasks status lifecycle': 'ilm',
   replication: 'replicate',
@@ -91,10 +91,8 @@ function question(meant: readonly string[]): string {
 
 function commandsMeant(commands: Commands, [first = '', ...rest]: readonly string[]): readonly string[] {
   if (PREFIXES.includes(first) && rest.length > 0) return commandsMeant(commands, rest);
-  const withSubcommand = (noun: string): string[] => [
-    subcommandMeant(commands, noun, rest[0] ?? '') ?? spellingOf(commands, noun),
-  ];
-  const nouns = [...nounsOf(commands), ...[...EARLIER_SPELLINGS.keys()].filter((key) => !key.includes(' '))];
+  const withSubcommand = (noun: string): string[] => [subcommandMeant(commands, noun, rest[0] ?? '') ?? noun];
+  const nouns = nounsOf(commands);
   if (nouns.includes(first)) return withSubcommand(first);
   const swapped = withVerbFirst(commands, nouns, [...first.split('-'), ...rest]);
   if (swapped !== undefined) return [swapped];
@@ -119,15 +117,11 @@ function withVerbFirst(
 }
 
 function subcommandMeant(commands: Commands, typed: string, word: string, next = ''): string | undefined {
-  const subcommands = subcommandsAt(commands, spellingOf(commands, typed));
-  const earlier = [...EARLIER_SPELLINGS.keys()].flatMap((words) =>
-    words.startsWith(`${typed} `) ? words.slice(typed.length + 1) : [],
-  );
-  const synonyms = [...VERB_SYNONYMS].flatMap(([other, verb]) => (verb in subcommands ? other : []));
-  const known = [...Object.keys(subcommands), ...earlier, ...synonyms];
+  const subcommands = subcommandsAt(commands, typed);
+  const known = Object.keys(subcommands);
   const verb =
     [word, OTHER_VERBS.get(word) ?? ''].find((one) => known.includes(one)) ?? mistypedWord(word, known);
-  if (verb !== undefined) return spellingOf(commands, `${typed} ${verb}`);
+  if (verb !== undefined) return `${typed} ${verb}`;
   // The argument comes before the verb in `tasks scrub start`.
   const takers = Object.keys(subcommands).filter((one) => subcommands[one]?.choices?.includes(word));
   return takers.length === 0
@@ -145,9 +139,4 @@ function mistypedWord(typed: string, known: readonly string[]): string | undefin
     typed,
     known.filter((word) => !DESTRUCTIVE.has(word) || hasLettersOf(word)),
   );
-}
-
-function spellingOf(commands: Commands, words: string): string {
-  const found = findCommand(commands, words.split(' '));
-  return found?.typedAs === undefined ? words : found.spelling;
 }

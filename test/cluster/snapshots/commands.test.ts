@@ -43,7 +43,7 @@ test.each(['operator', 'https', 'nats'])('%s creates, compares, locks and delete
   const snapshot = callers[Bucket];
   await s3('CreateBucket', { Bucket });
   await s3('PutObject', { Bucket, Key: 'gone', Body: 'x' });
-  const created = await snapshot('create', '--bucket', Bucket, '--name', Bucket);
+  const created = await snapshot('add', '--bucket', Bucket, '--name', Bucket);
   expect(created).toEqual({ code: 0, text: expect.stringMatching(`s3://${Bucket}-snap-\\d+-s3alias`) });
   await s3('DeleteObject', { Bucket, Key: 'gone' });
   await s3('PutObject', { Bucket, Key: 'new 100%+\u0001', Body: 'x' });
@@ -51,7 +51,7 @@ test.each(['operator', 'https', 'nats'])('%s creates, compares, locks and delete
   const [, alias] = /s3:\/\/(\S+)/.exec(created.text);
   expect(String((await s3('GetObject', { Bucket: alias, Key: 'gone' })).Body)).toBe('x');
   expect((await snapshot('lock', Bucket, '1h')).code).toBe(0);
-  expect(await snapshot('delete', Bucket)).toEqual({
+  expect(await snapshot('remove', Bucket)).toEqual({
     code: 4,
     text: expect.stringContaining('is locked until'),
   });
@@ -79,7 +79,7 @@ test('a schedule runs, survives a restart, and keeps its snapshot when it is del
   expect(Snapshots).toMatchObject([{ Schedule: 'yearly' }]);
   const number = String(Snapshots[0].Number);
   expect((await snapshot('list', '--bucket', 'two')).text).toContain('held for a restore or fork until');
-  expect([(await snapshot('delete', number)).code, (await snapshot('delete', number)).code]).toEqual([0, 3]);
+  expect([(await snapshot('remove', number)).code, (await snapshot('remove', number)).code]).toEqual([0, 3]);
 });
 
 test('du --own shares the connection of tenants', async () => {
@@ -145,13 +145,15 @@ test.each([
   expect(await outcomeOf(httpText(cluster, TEST_CREDENTIALS, request))).toBe(code);
 });
 
-test('rb --force deletes an unfinished fork, although it cannot be listed', async () => {
+test('bucket remove --force deletes an unfinished fork, although it cannot be listed', async () => {
   const [SourceBucket, Bucket] = ['half-source', 'half-fork'];
   await s3('CreateBucket', { Bucket: SourceBucket });
   for (const Key of 'ab') await s3('PutObject', { Bucket: SourceBucket, Key, Body: 'x' });
   await s3('CreateSnapshot', { Buckets: [SourceBucket], Name: 'half' });
   await s3('ForkBucket', { Bucket, SourceBucket, Snapshot: 'half', MaxKeys: 1 });
   expect(await outcomeOf(s3('ListObjectsV2', { Bucket }))).toBe('ForkIncomplete');
-  await promisify(execFile)(process.execPath, [PREDASTORE, 'rb', '--force', Bucket], { env: natsVariables });
+  await promisify(execFile)(process.execPath, [PREDASTORE, 'bucket', 'remove', '--force', Bucket], {
+    env: natsVariables,
+  });
   expect(await outcomeOf(s3('ListObjectsV2', { Bucket }))).toBe('NoSuchBucket');
 });

@@ -5,18 +5,17 @@ import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { COMMANDS } from '../../../src/tools/cli/command-table.ts';
 import { findCommand } from '../../../src/tools/cli/command-tree.ts';
-import { EARLIER_SPELLINGS } from '../../../src/tools/cli/earlier-spellings.ts';
 import { problemOf, type Form } from '../../support/command-spelling.ts';
 
 type Printed = readonly [text: string, form: Form];
 
-/** It tells users what the earlier spellings have become. */
-const HISTORY = 'docs/changelog-earlier.md';
 /** Elsewhere, `predastore` may also be the name of a user, a unit, an image or a Helm release. */
 const COMMAND_POSITION = /(^|[|;&(]|\b(sudo|until|if|do|then)|\bbin\/| --)\s*$/;
 /** The labels of hashes and signatures. */
 const LABEL = /^predastore (ring 1|join \w+ v1)\b/;
-const EARLIER_PAIRS = [...EARLIER_SPELLINGS.keys()].filter((words) => words.includes(' '));
+
+/** A table of the changelog, whose first column has the names that a release has removed. */
+const REMOVED_NAMES = /^\| removed +\| replacement +\|\n(\|.*\n)+/gm;
 
 function filesIn(directory: string, names: RegExp): string[] {
   const all = readdirSync(directory, { recursive: true, encoding: 'utf8' });
@@ -33,7 +32,8 @@ function commandsInLine(line: string, isCommandPosition: (before: string) => boo
 
 function commandsOfPage(page: string): Printed[] {
   const inShell = (line: string) => commandsInLine(line, (before) => COMMAND_POSITION.test(before));
-  return page.split('```').flatMap((part, at): Printed[] => {
+  const current = page.replaceAll(REMOVED_NAMES, (table) => table.replaceAll(/^\|[^|]*/gm, ''));
+  return current.split('```').flatMap((part, at): Printed[] => {
     if (at % 2 === 1) {
       const form = part.startsWith('sh\n') ? 'line' : 'prose';
       const lines = part.replaceAll(/\\\n/g, ' ').split('\n');
@@ -47,11 +47,7 @@ function commandsOfPage(page: string): Printed[] {
     const spans = [...part.matchAll(/`([^`]+)`/g)].map(([, span]) =>
       span.replaceAll(/\s+/g, ' ').replaceAll('\\|', '|'),
     );
-    const withoutProgram = spans.filter((span) =>
-      EARLIER_PAIRS.some((words) => `${span} `.startsWith(`${words} `)),
-    );
-    const all = [...spans.flatMap(inShell), ...withoutProgram.map((span) => `predastore ${span}`)];
-    return all.map((text) => [text, 'mention']);
+    return spans.flatMap(inShell).map((text) => [text, 'mention']);
   });
 }
 
@@ -76,23 +72,28 @@ function problemsIn(files: readonly string[], commandsOf: (text: string) => Prin
   expect(printed.length).toBeGreaterThan(100);
   return printed.flatMap(({ file, text, form }) => {
     const problem = problemOf(text, form);
-    const isHistory = file === HISTORY && problem?.includes('is spelled');
-    return problem === undefined || isHistory ? [] : `${file}: ${text}: ${problem}`;
+    return problem === undefined ? [] : `${file}: ${text}: ${problem}`;
   });
 }
 
 test.each([
-  ['predastore key create --name ci', 'line', '"key create" is spelled "key add"'],
-  ['predastore user create app', 'mention', '"user create" is spelled "user add"'],
-  ['predastore repair shows the progress.', 'prose', '"repair" is spelled "tasks status repair"'],
-  ['predastore help quota', 'line', '"quota" is spelled "bucket quota"'],
-  ['predastore key --name ci create', 'line', 'earlier spelling'],
-  ['predastore bucket rate-limit photos --lift', 'line', '--lift is spelled differently'],
+  ['predastore key create --name ci', 'line', 'no subcommand "create"'],
+  ['predastore user create app', 'mention', 'no subcommand "create"'],
+  ['predastore help quota', 'line', 'no command'],
+  ['predastore recover --check-view view', 'line', '--check-view is not in the help'],
   ['predastore stauts', 'prose', 'no command'],
   ['predastore bucket add', 'line', 'missing BUCKET'],
   ['predastore bucket add photos --size', 'line', '--size'],
   ['predastore node drain --now', 'mention', 'Unknown option --now'],
 ])('the check refuses %s', (text, form, problem) => expect(problemOf(text, form)).toContain(problem));
+
+test('the check reads only the replacements in a table of removed names', () => {
+  const table = '| removed | replacement |\n| - | - |\n| `predastore up` | `predastore dev up` |\n';
+  expect(commandsOfPage(`${table}\n| \`predastore down\` | stops |\n`)).toEqual([
+    ['predastore dev up', 'mention'],
+    ['predastore down', 'mention'],
+  ]);
+});
 
 test('the commands of the README and the manual are right', () => {
   expect(problemsIn(['README.md', ...filesIn('docs', /\.md$/)], commandsOfPage)).toEqual([]);

@@ -153,7 +153,7 @@ export class Site {
   /** Sets up a new machine. Without `token`, a node of the cluster creates one. */
   async join(flags: readonly string[] = [], token?: string): Promise<Host> {
     const host = this.newHost();
-    const create = async () => JSON.parse((await this.insist('token', 'create', '--json')).stdout).token;
+    const create = async () => JSON.parse((await this.insist('token', 'add', '--json')).stdout).token;
     await this.#setUp(host, 'join', token ?? (await create()), ...flags);
     await this.start(host);
     return host;

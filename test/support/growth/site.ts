@@ -41,7 +41,7 @@ export class Site {
     mountDisk(machine.directory, 'data');
     if (this.members.length === 0) await machine.init();
     else {
-      const { token } = await this.command('token', 'create');
+      const { token } = await this.command('token', 'add');
       await this.#repeated(() => machine.join(token));
     }
     this.members.push(machine);

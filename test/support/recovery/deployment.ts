@@ -305,7 +305,7 @@ export class Deployment {
   async untilOrphansAreJudged(): Promise<void> {
     const dueMs = Date.now() + 22_000;
     await until(async () => {
-      const report = await this.run(this.first, 'predastore orphans');
+      const report = await this.run(this.first, 'predastore tasks status orphans');
       await sleep(2 * POLL_MS);
       const isJudged = (line) =>
         /HELD/.test(line) || Date.parse(/search (\S+)/.exec(line)?.[1] ?? '') > dueMs;

@@ -35,8 +35,8 @@ function askNodes(
   request: RequestOf<'AdminMaintenance'>,
 ): Promise<number> {
   const name = taskOf(input);
-  // The JSON output names the report as the command line did.
-  const field = input.typedAs?.startsWith('copies') === true ? 'copies' : (input.args[0] ?? name);
+  // The JSON output names the report as the command line does.
+  const field = input.args[0] ?? name;
   return withCalls(input, async (calls) => {
     const nodes = await calls.storageNodes();
     const answers = await Promise.all(

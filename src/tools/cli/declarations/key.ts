@@ -13,22 +13,6 @@ const LIMITS = {
   '--expires WHEN': '30d, 12h, 2027-01-31 (UTC), 2027-01-31T18:00+02:00, or "never"',
 } as const;
 
-/** Released versions took these with `list` and `show`, which change nothing. */
-const IGNORED_BY_READS = {
-  ignores: [
-    'name',
-    'bucket',
-    'read-only',
-    'read-write',
-    'replication',
-    'no-replication',
-    'policy',
-    'expires',
-    'id',
-    'secret-file',
-  ],
-} as const;
-
 const SCOPE = ['bucket', 'read-only', 'read-write', 'replication', 'no-replication'] as const;
 
 const LIMIT_RULES = {
@@ -44,7 +28,7 @@ export const KEY = {
   ...OPERATOR,
   summary: 'list, add, restrict or remove S3 access keys',
   subcommands: {
-    list: { summary: 'list the keys of all accounts, or of --account', rules: IGNORED_BY_READS },
+    list: { summary: 'list the keys of all accounts, or of --account' },
     add: {
       summary: 'print shell exports for a new key; the secret is shown only once',
       options: {
@@ -56,18 +40,17 @@ export const KEY = {
       },
       rules: { ...LIMIT_RULES, excludes: { ...LIMIT_RULES.excludes, admin: SCOPE }, mayBeEmpty: ['name'] },
     },
-    show: { args: 'ID', summary: 'show a key and its policy', rules: IGNORED_BY_READS },
+    show: { args: 'ID', summary: 'show a key and its policy' },
     limit: {
       args: 'ID',
       summary: 'change the buckets, access, policy or expiry of a key, and keep the rest',
       options: LIMITS,
-      rules: { ...LIMIT_RULES, ignores: ['name'] },
+      rules: LIMIT_RULES,
     },
     remove: {
       args: 'ID',
       summary: 'revoke a key and the keys that it created',
       options: { '--keep-created': 'the keys that it created keep working' },
-      rules: { ignores: ['name'] },
     },
   },
   sharesOptions: true,

@@ -121,7 +121,6 @@ const VARIABLES: Readonly<Record<VariableOption, string>> = {
   ca: 'NATS_CA',
   'inbox-prefix': 'NATS_INBOX_PREFIX',
   sign: 'PREDASTORE_SIGN',
-  quic: 'PREDASTORE_QUIC',
 };
 
 /** Standard input up to this size is a single PUT. */

@@ -1,4 +1,5 @@
-// `down` and `clean` follow the directory, not a configuration file. Sleeping processes stand in for the nodes.
+// `dev down` and `dev clean` follow the directory, not a configuration file. Sleeping processes stand in for
+// the nodes.
 // Every command here gets PREDA_DIR, so that it cannot reach the clusters of the current user.
 
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';

@@ -94,7 +94,7 @@ const RECOVERY: Bugs = {
   ],
   // Scrubbing does not read the mirrors, so the verdict counts a damaged one.
   'mirrors-not-scrubbed': [[SCRUB, 'if (!this.#isOver) await this.#scrubMirrors();', '']],
-  // `scrub start` only speeds up a routine pass that runs, so it misses what that pass has read already.
+  // `tasks start scrub` only speeds up a routine pass that runs, so it misses what that pass has read.
   'scrub-joins-routine-pass': [[SCRUB, 'this.#isRequested = true;', 'this.#isExpedited = true;']],
   // JetStream stays stopped after a write error, although its disk works again.
   'jetstream-stays-stopped': [[JETSTREAM_RECOVERY, 'await this.#parts.restart();', '']],

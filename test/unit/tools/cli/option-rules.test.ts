@@ -105,9 +105,7 @@ test.each([
 });
 
 test.each([
-  ['key list --bucket logs', '--bucket has no effect on predastore key list'],
-  ['key remove ID --name ci', '--name has no effect'],
-  ['ls --quic', '--quic has no effect'],
+  ['node retire 3 --count', '--count has no effect'],
   ['ls --nkey a --creds b', '--creds has no effect with --nkey'],
   ['import --from a --from b', '--from was given several values'],
   ['ls --versions', '--versions has no effect without BUCKET'],
