@@ -276,7 +276,6 @@ async function serveEverywhere(
 function serve(plan: ServerPlan, handlers: OperationTable, runtime: Runtime): Promise<OperationServer> {
   const { config, identities } = plan;
   const { originSigner } = identities;
-  runtime.metrics.counter('predastore_tickets_total', 'Always 0; kept for existing dashboards');
   return serveOperations({
     ...serviceOf(plan, handlers, runtime),
     bus: plan.bus,
