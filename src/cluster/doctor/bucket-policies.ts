@@ -3,9 +3,7 @@
 import { compileBucketAccess } from '../../auth/bucket-access.ts';
 import { DENY_FOR_EVERYONE, isDenyForEveryone } from '../../auth/policy/deny-for-everyone.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
-import { warning, type Check } from './check.ts';
-
-const EXAMPLES_MAX = 10;
+import { examplesOf, warning, type Check } from './check.ts';
 
 export function checkBucketPolicies(
   buckets: readonly BucketRecord[],
@@ -13,8 +11,7 @@ export function checkBucketPolicies(
 ): readonly Check[] {
   const names = buckets.filter((bucket) => isSuspect(bucket, replacesMinio)).map(({ name }) => name);
   if (names.length === 0) return [];
-  const more = names.length > EXAMPLES_MAX ? ` and ${names.length - EXAMPLES_MAX} more` : '';
-  const detail = `A bucket policy can refuse the owner's own keys in ${names.slice(0, EXAMPLES_MAX).join(', ')}${more}. ${DENY_FOR_EVERYONE.cause}`;
+  const detail = `A bucket policy can refuse the owner's own keys in ${examplesOf(names)}. ${DENY_FOR_EVERYONE.cause}`;
   return [warning('policies', detail, `${DENY_FOR_EVERYONE.remedy} Otherwise no change is needed.`)];
 }
 

@@ -30,6 +30,7 @@ export type CheckName =
   | 'certificates'
   | 'iam'
   | 'policies'
+  | 'lifecycle'
   | 'uploads'
   | 'configuration';
 
@@ -37,6 +38,7 @@ export type CheckName =
 export const RESULTS: readonly Result[] = ['failed', 'warning', 'unknown', 'ok'];
 /** The limit of the schema. */
 const TEXT_MAX = 1024;
+const EXAMPLES_MAX = 10;
 
 export function ok(check: CheckName, detail: string): Check {
   return { check, result: 'ok', detail: detail.slice(0, TEXT_MAX) };
@@ -59,6 +61,12 @@ export const unknown = problem('unknown');
 export function found(code: MachineCode, detail: string, remedy: string): Check {
   const { check, severity } = MACHINE_KINDS[code];
   return { ...(severity === 'critical' ? failed : warning)(check, detail, remedy), code, severity };
+}
+
+/** The first names of a list, and the number of the others. */
+export function examplesOf(names: readonly string[]): string {
+  const more = names.length > EXAMPLES_MAX ? ` and ${names.length - EXAMPLES_MAX} more` : '';
+  return `${names.slice(0, EXAMPLES_MAX).join(', ')}${more}`;
 }
 
 export function worstFirst<T extends Check>(checks: readonly T[]): T[] {

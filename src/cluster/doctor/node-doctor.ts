@@ -23,18 +23,20 @@ import { checkIamRecords } from './iam-records.ts';
 import { MachineChecks, type Subject } from './machine-checks.ts';
 import { checkOldUploads, type UploadSources } from './old-uploads.ts';
 import { checkMemory } from './production.ts';
+import { checkLifecycleDates } from './lifecycle-dates.ts';
+import { checkStoredPolicies, type PolicySources } from './stored-policies.ts';
 import type { UnlistedProxies } from './unlisted-proxies.ts';
 
 /** The limit of the schema. */
 const CHECKS_MAX = 200;
 const INTERVAL_MS = 15_000;
-/** Sampling the directories costs more, so most rounds leave it out unless it has failed. */
+/** The checks of directories and of lifecycle rules cost more, so most rounds repeat only one that failed. */
 const ROUNDS_PER_SAMPLE = 40;
 
 export interface DoctorSources {
   readonly settings: NodeSettings;
   readonly members: Pick<MemberTable, 'list' | 'ring'>;
-  readonly metadata: UploadSources;
+  readonly metadata: UploadSources & PolicySources;
   readonly iam: IamIdentities | undefined;
   readonly disks: { status(): Pick<ReplyOf<'AdminStatus'>, 'disks'> };
   readonly proxies: UnlistedProxies;
@@ -53,11 +55,18 @@ export function startDoctor(sources: DoctorSources, { clock, random, logger }: R
   let running: Promise<Check[]> | undefined;
   let findings: Check[] = [];
   let ofDirectories: readonly Check[] = [];
+  let ofRules: readonly Check[] = [];
   const step = async ({ status: { runs } }: Task): Promise<void> => {
     const subject = await subjectOf(sources);
     const isDue = runs % ROUNDS_PER_SAMPLE === 0 || findings.some(({ code }) => code === 'file-unusable');
     if (isDue) ofDirectories = await machine.directories(subject);
-    const all = [...(await machine.files(subject)), ...ofDirectories, ...checkNatsServer(sources)];
+    if (isDue || ofRules.length > 0) ofRules = checkLifecycleDates(sources.metadata.usage.buckets());
+    const all = [
+      ...(await machine.files(subject)),
+      ...ofDirectories,
+      ...checkNatsServer(sources),
+      ...ofRules,
+    ];
     findings = all.filter(({ code }) => code !== undefined).slice(0, CHECKS_MAX);
   };
   const onFailure = warnOfFailure(logger, 'cannot check the machine');
@@ -97,9 +106,11 @@ async function checkNode(sources: DoctorSources, machine: MachineChecks, nowMs: 
   );
   const { dayMs } = calendarOf(config.maintenance.lifecycle);
   const uploads = await attempt('uploads', () => checkOldUploads(sources.metadata, nowMs, dayMs));
+  const rules = await attempt('lifecycle', () => checkLifecycleDates(sources.metadata.usage.buckets()));
+  const stored = await attempt('policies', () => checkStoredPolicies(sources.metadata));
   const production = [checkMemory(memoryLimitBytes()), ...checkParity(sources)];
-  const all = [...checks, ...production, ...records, ...policies, ...versions];
-  return worstFirst([...all, ...uploads, ...sources.proxies.check()]).slice(0, CHECKS_MAX);
+  const all = [...checks, ...production, ...records, ...policies, ...versions, ...uploads];
+  return worstFirst([...all, ...rules, ...stored, ...sources.proxies.check()]).slice(0, CHECKS_MAX);
 }
 
 /** For several nodes, the lack of parity is the finding `parity-not-set`. */

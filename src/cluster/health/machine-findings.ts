@@ -25,6 +25,13 @@ export const MACHINE_KINDS = {
     remedy: KEEP_RUNNING,
     check: 'certificates',
   },
+  // Every node finds this in its own view.
+  'lifecycle-date-invalid': {
+    severity: 'warning',
+    meaning: 'An earlier release stored a lifecycle rule with a date that is no midnight UTC in ISO 8601.',
+    remedy: 'That action of the rule does nothing until you put the configuration again.',
+    check: 'lifecycle',
+  },
   // These two are advice, because a trial may accept them.
   'unsafe-file-system': {
     severity: 'advice',
@@ -48,8 +55,12 @@ export function isMachineCode(code = ''): code is MachineCode {
 }
 
 /** The codes of later releases are left out. */
-export function machineFindingsOf({ id, status }: NodeObservation): readonly Detection[] {
-  return (status?.machine_findings ?? []).flatMap(({ code, detail, remedy = '' }) =>
-    isMachineCode(code) ? finding(code, [id], `Node ${id}: ${detail} ${remedy}`) : [],
+export function machineFindingsOf(nodes: readonly NodeObservation[]): readonly Detection[] {
+  const all = nodes.flatMap(({ id, status }) =>
+    (status?.machine_findings ?? []).flatMap(({ code, detail, remedy = '' }) =>
+      isMachineCode(code) ? finding(code, [id], `Node ${id}: ${detail} ${remedy}`) : [],
+    ),
   );
+  const ofRules = all.find(({ code }) => code === 'lifecycle-date-invalid');
+  return all.filter((one) => one === ofRules || one.code !== ofRules?.code);
 }

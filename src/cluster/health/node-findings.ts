@@ -128,7 +128,7 @@ export function nodeFindingsOf(nodes: readonly NodeObservation[], nowMs: number)
     return [...ids].map(([text, same]) => finding(code, same, `${subject} ${nodeList(same)}: ${text}`));
   };
   return [
-    ...nodes.flatMap(machineFindingsOf),
+    ...machineFindingsOf(nodes),
     ...shared('config-invalid', 'Correct the configuration of', (status) => conflictsOf(status, true)),
     ...shared('overloaded', 'Requests are refused by', (status) => status.pressure),
     ...shared('vault-unavailable', 'Vault cannot be used by', (status) => status.vault_problem),

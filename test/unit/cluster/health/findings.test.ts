@@ -95,6 +95,7 @@ const CASES = Object.entries({
     ['task-failed', { work: { tasks: [{ name: 'repair', state: 'failed' }] } }],
   ],
   warning: [
+    ofMachine('lifecycle-date-invalid'),
     ['certificate-expiring', first({ certificate_expires: inDays(9) })],
     ['view-damaged', first({ view_damaged: true })],
     ['clock-wrong', first({ clock_problem: 'it is ahead' })],
