@@ -1,7 +1,7 @@
 // Policies that release 0.9.0 stored, and that the store would now refuse.
 
 import { expect, test } from '@jest/globals';
-import { parseBucketPolicy } from '../../../../src/auth/policy/document.ts';
+import { evaluate, parseBucketPolicy, parseIdentityPolicy } from '../../../../src/auth/policy/document.ts';
 import { checkStoredPolicies } from '../../../../src/cluster/doctor/stored-policies.ts';
 
 const denying = (more) =>
@@ -9,8 +9,15 @@ const denying = (more) =>
 const TWICE = denying(', "Condition": {}, "Condition": {}');
 const MISDATED = denying(', "Condition": {"DateLessThan": {"aws:CurrentTime": "2040-02-30"}}');
 
-test.each([TWICE, MISDATED])('such a policy still loads with its Deny (%#)', (text) => {
-  expect(parseBucketPolicy(text, { bucket: 'logs' }).statements).toMatchObject([{ effect: 'Deny' }]);
+test.each([TWICE, MISDATED])('such a policy of a bucket or a key still denies (%#)', (text) => {
+  const question = {
+    action: 's3:getobject',
+    resource: 'arn:aws:s3:::logs/a',
+    caller: { accountId: '111122223333', arns: [] },
+    values: (key) => (key === 'aws:currenttime' ? '2030-01-01T00:00:00Z' : undefined),
+  };
+  expect(evaluate(parseBucketPolicy(text, { bucket: 'logs' }), question)).toBe('deny');
+  expect(evaluate(parseIdentityPolicy(text.replace('"Principal": "*", ', '')), question)).toBe('deny');
 });
 
 test('doctor names each with its cause', () => {
