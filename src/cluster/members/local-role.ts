@@ -267,7 +267,7 @@ export class LocalRole {
     if (blocked !== undefined) runtime.logger.warn(blocked);
     if (layout.record !== undefined && canCancelForming(layout.record, layout.self, directory))
       runtime.logger.warn(
-        'the step to three metadata members has not finished. Start one of the new members. If both are lost , stop this node and run "predastore node start-alone"',
+        'the step to three metadata members has not finished. Start one of the new members. If both are lost, stop this node and run "predastore node start-alone"',
       );
   }
 
