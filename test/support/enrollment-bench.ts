@@ -138,7 +138,8 @@ export class EnrollmentBench {
   async join(machine: number, token: JoinToken, wanted: JoiningNode = {}) {
     const directories = this.directoriesOf(machine);
     const setup = await NodeSetup.open({ command: 'join', options: {}, owner: undefined, ...directories });
-    const withHost = { host: `${this.network}.${machine}`, ...wanted };
+    // The node of this bench reports no disks, so it cannot tell whether parity fits.
+    const withHost = { host: `${this.network}.${machine}`, parity: false, ...wanted };
     // The client's pauses between its rounds would only slow the tests down.
     const clock = { nowMs: () => Date.now(), sleep: () => Promise.resolve() };
     const notices = await setUpJoiningNode(setup, token, withHost, clock);
