@@ -17,7 +17,7 @@ export const VERSION_5 = 5;
 export const VERSION_6 = 6;
 
 /** The lowest version at which this release serves. */
-export const MINIMUM_VERSION = VERSION_6;
+export const MINIMUM_VERSION = 6;
 
 /** The highest version that this release supports, and gives to the clusters that it finalizes. */
 export const CLUSTER_VERSION = 6;
