@@ -61,7 +61,7 @@ describe('finding the binary', () => {
       environmentPath: binary,
       logger: silentLogger,
     });
-    await expect(asked).rejects.toThrow(/is nats-server 2\.12\.4, too old; install nats-server 2\.14/);
+    await expect(asked).rejects.toThrow(/is nats-server 2\.12\.4, too old; install nats-server 2\.15\.4/);
     rmSync(directory, { recursive: true });
   });
 });

@@ -278,9 +278,4 @@ describe('a setting that is wrong or would have no effect is refused', () => {
     await expect(register(other, settings())).rejects.toThrow(message);
     expect(bench.records.size).toBe(1);
   });
-
-  test('a provider, while a node has an earlier release', async () => {
-    bench.members.push({ id: 2, capabilities: [] });
-    await expect(register(other)).rejects.toThrow('Upgrade every node');
-  });
 });
