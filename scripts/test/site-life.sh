@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Takes a small site through its life, on installed packages under systemd (docs/internals/reliability.md).
 #
-#   --from DEB         the package of the earlier release, with which the site begins
+#   --from DEB         the package with which the site begins, of release 0.9.0 or later
 #   --to DEB           the package to which it is upgraded
 #   --machines N       1 or 3; default 3
 #   --minutes N        default 60

@@ -192,7 +192,7 @@ async function whenServing(name: string) {
       'a directory without a volume needs no root, also after a restart',
       async () => {
         const { name, exec, log, stop } = await serve(MINIO_KEY, ['minio', 'server', '/export']);
-        expect(await log()).toContain('removing this container deletes all objects');
+        expect(await log()).toContain('the objects may be lost with this container');
         await exec('predastore', 'bucket', 'add', 'kept');
         await stop();
         await succeeds('start', name);

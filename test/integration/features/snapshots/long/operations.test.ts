@@ -61,18 +61,18 @@ describe('CreateSnapshot', () => {
     expect((await ask('ListSnapshots')).Snapshots.map(namesOf)).toEqual([[a, b, `c-${account}`]]);
   });
 
-  test('is refused until every node is upgraded, as are schedules and policies that name its action', async () => {
+  test('is refused while the history is incomplete, as are schedules, but a policy may name its action', async () => {
     const { ask, a } = await service.tenant();
-    jest.spyOn(service.nodes[0].snapshots, 'historyProblem').mockReturnValue('Upgrade node 3.');
-    const put = (Action) => {
-      const Statement = [{ Effect: 'Deny', Principal: '*', Action, Resource: `arn:aws:s3:::${a}` }];
-      return ask('PutBucketPolicy', { Bucket: a, Policy: JSON.stringify({ Statement }) });
-    };
-    await expect(ask('CreateSnapshot', { Buckets: [a] })).rejects.toThrow('Upgrade node 3.');
+    const problem = 'The history is incomplete.';
+    jest.spyOn(service.nodes[0].snapshots, 'historyProblem').mockReturnValue(problem);
+    await expect(ask('CreateSnapshot', { Buckets: [a] })).rejects.toThrow(problem);
     const schedule = { Name: 's', Buckets: [a], IntervalSeconds: 60, KeepCount: 1 };
-    await expect(ask('PutSnapshotSchedule', schedule)).rejects.toThrow('Upgrade node 3.');
-    await expect(put('s3:Snapshot*')).rejects.toThrow('Upgrade node 3.');
-    expect(await outcomeOf(put('s3:ListBucket*'))).toBe('ok');
+    await expect(ask('PutSnapshotSchedule', schedule)).rejects.toThrow(problem);
+    for (const Action of ['s3:Snapshot*', 's3:ListBucket*']) {
+      const Statement = [{ Effect: 'Deny', Principal: '*', Action, Resource: `arn:aws:s3:::${a}` }];
+      const Policy = JSON.stringify({ Statement });
+      expect(await outcomeOf(ask('PutBucketPolicy', { Bucket: a, Policy }))).toBe('ok');
+    }
   });
 });
 

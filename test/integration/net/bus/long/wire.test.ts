@@ -267,7 +267,7 @@ describe('the envelope', () => {
     ['X-Account-ID', 'me', /12 digits/],
     ['S3-Accept', 'yes', /S3-Accept is not a JSON object/],
     ['S3-Accept', '{"v":2}', /"v": 1/],
-    ['S3-Send', '{"v":1,"kind":"pigeon"}', /raw, stream or local/],
+    ['S3-Send', '{"v":1,"kind":"pigeon"}', /of kind raw or stream/],
     ['S3-Send', '{"v":1,"kind":"raw"}', /S3-Params/],
     ['S3-Send', '{"v":1,"kind":"stream","length":-1,"ack":"_INBOX.a"}', /length/],
     ['S3-Send', '{"v":1,"kind":"stream","length":5}', /ack/],
