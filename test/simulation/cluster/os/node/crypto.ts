@@ -97,11 +97,19 @@ function createCipheriv(algorithm: string, key: KeyObject | Uint8Array, nonce: U
   return realCrypto.createCipheriv(algorithm, key, nonce, options);
 }
 
+const SCRYPT_MS = 200;
+
+/** Derives the key at the lowest cost, and answers after the simulated time of a real derivation. */
+function scrypt(...[secret, salt, bytes, _cost, done]): void {
+  const key = realCrypto.scryptSync(secret, salt, bytes, { N: 2 });
+  setTimeout(() => done(null, key), SCRYPT_MS);
+}
+
 export const webcrypto = { subtle, getRandomValues: (view) => fillRandom(view), randomUUID };
 
 export const crypto = {
   ...realCrypto,
-  ...{ randomBytes, randomUUID, createCipheriv, generateKeyPairSync, webcrypto, subtle },
+  ...{ randomBytes, randomUUID, createCipheriv, generateKeyPairSync, scrypt, webcrypto, subtle },
   randomFillSync: fillRandom,
   getRandomValues: webcrypto.getRandomValues,
 };
