@@ -166,8 +166,12 @@ test(
   async () => {
     await ask({ action: 'set', name: 'STANDARD', kind: 'ssd', data_shards: 1, parity_shards: 1 });
     await until(async () => (await ask({ action: 'apply', name: 'STANDARD' })).change.done);
-    expect((await command('default', Bucket, COLD)).text).toContain(`get the class ${COLD}`);
-    expect((await command('default', Bucket)).text).toContain(`get the class ${COLD}`);
+    expect((await site.cluster.predastore('bucket', 'class', Bucket, COLD)).text).toContain(
+      `get the class ${COLD}`,
+    );
+    expect((await site.cluster.predastore('bucket', 'class', Bucket)).text).toContain(
+      `get the class ${COLD}`,
+    );
     expect(await postForm({ key: 'form' })).toBe(204);
     expect(await postForm({ key: 'hot-form', 'x-amz-storage-class': 'STANDARD' })).toBe(204);
     expect([await placeOf('form'), await placeOf('hot-form')]).toEqual([

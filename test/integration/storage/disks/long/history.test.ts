@@ -270,7 +270,7 @@ test('a description has the version that the cluster had before', async () => {
   const earlier = { version: 5, untilMs: 1_000 };
   one.cluster.version = { v: 1, version: 6, earlier };
   await one.start(2);
-  await until(async () => (await readDescription(one.node.path(2))) !== undefined);
+  await untilDescribed();
   expect(await readDescription(one.node.path(2))).toMatchObject({
     clusterVersion: 6,
     earlierVersion: earlier,
