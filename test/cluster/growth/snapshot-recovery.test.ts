@@ -66,7 +66,8 @@ test('a restore from a backup keeps a snapshot, its lock and a schedule', async 
   for (const key of ['later', 'new']) await put(key, 'after');
 
   await cluster.stop(1);
-  const recovered = await run('rm -r nats view; predastore recover --apply');
+  // The command's file also lists the nodes that start later.
+  const recovered = await run('rm -r nats view; predastore recover --without 2 --without 3 --apply');
   expect(recovered).toMatch(/Snapshots restored from the backup: \d\.\n(?!Snapshots with)/);
   await cluster.restart(1);
   await expectEverythingAt(1);
