@@ -114,22 +114,21 @@ export class LagFreeClock implements TimeoutClock {
   }
 }
 
-class SystemClock implements Clock {
-  readonly withoutLag: TimeoutClock = new LagFreeClock(this);
-
-  nowMs(): number {
-    return Date.now();
-  }
-
-  monotonicMs(): number {
-    return performance.now();
-  }
+const systemTimers: TimeoutClock = {
+  monotonicMs: () => performance.now(),
 
   after(delayMs: number, action: () => void): Timer {
     const handle = setTimeout(action, delayMs);
     handle.unref();
     return { cancel: () => clearTimeout(handle) };
-  }
+  },
+};
+
+/** A plain object, so that a copy with one replaced function still has the others. */
+export const systemClock: Clock = {
+  ...systemTimers,
+  withoutLag: new LagFreeClock(systemTimers),
+  nowMs: () => Date.now(),
 
   sleep(delayMs: number, signal?: AbortSignal): Promise<void> {
     return new Promise((resolve) => {
@@ -145,10 +144,8 @@ class SystemClock implements Clock {
       const handle = setTimeout(finish, delayMs);
       signal?.addEventListener('abort', finish, { once: true });
     });
-  }
-}
-
-export const systemClock: Clock = new SystemClock();
+  },
+};
 
 /** Another object for the same time and timers. A second node of a process lists its tasks under it. */
 export function aliasOf(clock: Clock): Clock {

@@ -41,7 +41,7 @@ beforeEach(() => {
   nowMs = Date.now();
   warnings = [];
   const logger = { ...silentLogger, warn: (_: string, fields = {}) => warnings.push(JSON.stringify(fields)) };
-  const clock = { ...systemClock, nowMs: () => nowMs, sleep: systemClock.sleep.bind(systemClock) };
+  const clock = { ...systemClock, nowMs: () => nowMs };
   runtime = { clock, random: systemRandom, logger, metrics: createMetrics() };
 });
 afterEach(async () => {
