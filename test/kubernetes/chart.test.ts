@@ -473,9 +473,9 @@ scenario('the Helm chart (needs `make test-kubernetes`)', () => {
   );
 
   step('a held pod runs the commands for a stopped node, while the others keep running', async () => {
-    const page = (heading: string) => documentedCommands('container-recovery.md', heading, 1)[0]!;
+    const page = (heading: string) => documentedCommands('recovery.md', heading, 1)[0]!;
     const before = await podIds();
-    const output = await shell(page('With the Helm chart') + page('Recover a node'));
+    const output = await shell(page('With the Helm chart') + page('Recover a container'));
     expect(output).toContain('from the other nodes, which serve');
     await untilReady(0);
     await untilCaughtUp(0);

@@ -104,7 +104,7 @@ antiAffinity: required
 # How long a pod that is told to stop waits until the cluster tolerates that.
 safeStopWaitSeconds: 600
 # Pods, such as [predastore-0], that wait in the container `hold` at their next start instead of running
-# their node. See docs/guide/container-recovery.md.
+# their node. See docs/guide/recovery.md#containers-and-pods.
 hold: []
 clusterDomain: cluster.local
 

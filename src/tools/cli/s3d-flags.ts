@@ -26,7 +26,7 @@ export const S3D_OPTIONS = {
   '--auto-setup': `without a configuration file: set up a node in --base-path
 from variables, as the image does (docs/guide/containers.md)`,
   '--hold': `wait for a signal instead of starting the node, so that
-its container can run a recovery (docs/guide/container-recovery.md)`,
+its container can run a recovery (docs/guide/recovery.md)`,
   '--node N': 'ID of the node to run; default: the node\nwhose address belongs to this machine',
   '--base-path DIR': 'store data in DIR/node-N (alias: --data-dir)',
   '--data-dir DIR': '',

@@ -1,5 +1,5 @@
-// Runs docs/guide/container-recovery.md with real nodes. test/support/containers/engine.sh stands in for the
-// container engine and for Kubernetes; test/kubernetes holds a pod with the real one.
+// Runs "Containers and pods" of docs/guide/recovery.md with real nodes. test/support/containers/engine.sh
+// stands in for the container engine and for Kubernetes; test/kubernetes holds a pod with the real one.
 
 import { execFile, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -24,11 +24,11 @@ const canMount =
   spawnSync('unshare', ['--mount', ...asUser, 'mount', '-t', 'tmpfs', 'x', '/mnt']).status === 0;
 const network = reserveNetwork();
 
-const blocks = (heading: string, count = 1) => documentedCommands('container-recovery.md', heading, count);
-const [SAVE_CONFIG, SAVE_VOLUMES] = blocks('Keep copies', 2);
+const blocks = (heading: string, count = 1) => documentedCommands('recovery.md', heading, count);
+const [SAVE_CONFIG, SAVE_VOLUMES] = blocks('Back up a container', 2);
 const [RESTORE_KEY, RECOVER_DISK] = blocks('A lost first volume', 2);
-const [REPORT, ACCEPT] = blocks('Accept the recovery', 2);
-const [RECOVER] = blocks('Recover a node');
+const [REPORT, ACCEPT] = blocks('Accept the recovery of a container', 2);
+const [RECOVER] = blocks('Recover a container');
 
 jest.setTimeout(4 * LIMIT_MS);
 let directory: string;

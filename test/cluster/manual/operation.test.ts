@@ -115,10 +115,10 @@ test('Recover from a failure: lost objects', async () => {
   await s3.send(new PutObjectCommand({ ...LOST, Body: BODY }));
   await addDisks('ssd', [2]);
   await centre.json('disk', 'remove', '1', '--force');
-  expect(await follow(centre, 'lost-objects.md', '')).toMatch(/^lost +payroll "2026\/11.csv"/);
+  expect(await follow(centre, 'recovery.md', 'Lost objects')).toMatch(/^lost +payroll "2026\/11.csv"/);
   // The command asks only on a terminal.
   const examples = { '.csv': '.csv --yes' };
-  expect(await follow(centre, 'lost-objects.md', 'Give them up', examples)).toContain('Discarded 1 object');
+  expect(await follow(centre, 'recovery.md', 'Give them up', examples)).toContain('Discarded 1 object');
   await expect(s3.send(new GetObjectCommand(LOST))).rejects.toMatchObject({ name: 'NoSuchKey' });
 });
 
@@ -170,7 +170,7 @@ test('Change a setting', async () => {
 test('Back up the metadata', async () => {
   const count = async () => (await first.log()).split('metadata backup finished').length;
   const before = await count();
-  await follow(first, 'backups.md', 'Metadata backups');
+  await follow(first, 'recovery.md', 'Metadata backups');
   await until(async () => (await count()) > before, WAIT_MS);
 });
 

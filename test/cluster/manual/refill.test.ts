@@ -1,4 +1,4 @@
-// The procedure of lost-objects.md brings lost versions back from a second site and changes nothing else, and
+// The procedure of recovery.md brings lost versions back from a second site and changes nothing else, and
 // a refill of whole buckets first shows what it changes. The tests build on each other. `photos` is replicated
 // in both directions, and `reports` only from the centre to `copies` at the edge.
 
@@ -14,7 +14,7 @@ import { until } from '../../support/until.ts';
 const WAIT_MS = 120_000;
 const ENABLED = { Status: 'Enabled' } as const;
 const REFILL = ['replication', 'verify', '--refill', '--site', 'edge'];
-const [DISCARD, SEND_BACK] = documentedCommands('lost-objects.md', 'From a second site', 2);
+const [DISCARD, SEND_BACK] = documentedCommands('recovery.md', 'From a second site', 2);
 
 jest.setTimeout(2 * WAIT_MS);
 let machines: Machines;

@@ -91,7 +91,7 @@ function configure(text): void {
       );
     };
     expect(await docsAfter(backUp)).toEqual({ plan: 'first', old: 'old' });
-    const restore = blocks.take('backups.md', 'Restore a copy of a snapshot');
+    const restore = blocks.take('recovery.md', 'Restore a copy of a snapshot');
     await terminal.run(restore.replace(/photos-backup-\S+/, 'photos-backup-*'));
     const restored = await s3.send(new GetObjectCommand({ Bucket: 'photos-restored', Key: 'docs/plan' }));
     expect([await restored.Body.transformToString(), restored.ContentType]).toEqual([

@@ -243,7 +243,7 @@ test('a recovery brings back a node whose index and view are overwritten', async
 
 test('"Back up the data directories" restores the cluster; a view that survived is fenced until it is removed', async () => {
   const commands = [
-    ...documentedCommands('backups.md', 'Back up the data directories', 1),
+    ...documentedCommands('recovery.md', 'Back up the data directories', 1),
     ...documentedCommands('recovery.md', 'Restore the data directories', 1),
   ];
   const [backUp, restore] = commands.map((text) => async () => {

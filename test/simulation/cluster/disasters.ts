@@ -290,7 +290,7 @@ async function goBack(context: Context, takeBackup: Backup, times = 1): Promise<
   }
 }
 
-/** "Back up the data directories" of docs/guide/backups.md, and steps 2 and 3 of their restore. */
+/** "Back up the data directories" of docs/guide/recovery.md, and steps 2 and 3 of their restore. */
 const archiveMachines: Backup = async (context) => {
   const { site, checks, operator } = context;
   await Promise.all(site.hosts.map((host) => site.within(`${host.name} stops`, host.stop())));

@@ -1,4 +1,4 @@
-# Stands in for `docker`, `kubectl` and `helm`, as far as docs/guide/container-recovery.md uses them. A
+# Stands in for `docker`, `kubectl` and `helm`, as far as docs/guide/recovery.md uses them. A
 # container is a process in a mount namespace with its volumes at the paths of the image. $ENGINE/NAME has its
 # variables in `env`, its volumes `data` and `big`, its `log`, and its `pid` while it runs. Each further
 # argument must be exactly the expected one, so that a change of the page fails until this file follows.

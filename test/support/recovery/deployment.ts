@@ -206,7 +206,7 @@ export class Deployment {
 
   /** The machine must be stopped. Its second disk is not part of the archive. */
   async backUp(machine: Machine): Promise<void> {
-    await this.run(machine, documentedCommands('backups.md', 'Back up the data directories', 1)[0]!);
+    await this.run(machine, documentedCommands('recovery.md', 'Back up the data directories', 1)[0]!);
   }
 
   async restore(machine: Machine): Promise<void> {

@@ -157,7 +157,7 @@ export const MAINTENANCE = {
       return fields;
     },
   ),
-  metadata_copies: table('Periodic metadata backups on every node (docs/guide/backups.md).', {
+  metadata_copies: table('Periodic metadata backups on every node (docs/guide/recovery.md).', {
     enabled: flag('Enable metadata backups.', { default: true }),
     // Objects written since a backup can be recovered from their shards; four a day cover everything else.
     interval_seconds: integer('Time between backups.', { ...INTERVAL, default: 6 * 3600 }),

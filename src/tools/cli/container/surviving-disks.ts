@@ -32,7 +32,7 @@ import { firstConflict } from '../recover/recover-config.ts';
 import type { SetupVariables } from './variables.ts';
 import { MINIO_VOLUME, type Volume } from './volume-location.ts';
 
-export const RECOVERY_PAGE = 'docs/guide/container-recovery.md';
+export const RECOVERY_PAGE = 'docs/guide/recovery.md#containers-and-pods';
 const IF_UNWANTED = 'For a new, empty store, start without that disk';
 
 /**

@@ -45,7 +45,7 @@ function processesOf({ flags, cluster: named }: Input<typeof RECOVER>): readonly
   if (installed !== undefined) return [resolveSettings(given, variablesFor(installed, process.env)).settings];
   if (cluster === undefined && isOn(variable('auto-setup')))
     throw misuse(
-      'the volume holds no configuration. Start the container once with its other disks, from which an empty volume takes its identity, or restore its configuration: see docs/guide/container-recovery.md.',
+      'the volume holds no configuration. Start the container once with its other disks, from which an empty volume takes its identity, or restore its configuration: see docs/guide/recovery.md#containers-and-pods.',
     );
   const usesDirectory = (flags['base-path'] ?? variable('base-path')) === undefined;
   return processesOfFile(usesDirectory ? clusterWithFiles(cluster) : clusterNamed(cluster), given);
