@@ -42,7 +42,7 @@ const READERS = [
   'src/features/replication/outdated-properties.ts',
   'src/features/replication/status/version-state.ts',
   'src/metadata/view/set-aside-views.ts',
-  'src/net/bus/jetstream/history-limits.ts',
+  'src/net/bus/jetstream/subject-limits.ts',
   'src/node/migrations/',
   'src/objects/removal.ts',
 ];

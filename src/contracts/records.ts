@@ -195,7 +195,7 @@ export interface ObjectRecord extends ObjectProperties {
   /** Parts of a completed upload in order; part i is blob i where it is not empty. Absent for a plain PUT. */
   readonly parts?: readonly PartSummary[];
   /** Present after an append, in place of `parts` and `upload`. A copy or a restored object lacks it. */
-  readonly appended?: AppendHistory;
+  readonly appended?: Appends;
   /**
    * The last class to which a transition has lowered the object's protection. Views compare this field,
    * unlike `storageClass`, so they retain the earlier record for snapshots.
@@ -205,7 +205,7 @@ export interface ObjectRecord extends ObjectProperties {
   readonly request: string;
 }
 
-interface AppendHistory {
+interface Appends {
   /** The write of the first append. Of two records with the same id, the longer begins with the shorter. */
   readonly id: string;
   /** The size of the object before the first append. */

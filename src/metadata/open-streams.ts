@@ -17,7 +17,11 @@ import {
 import { StreamClient } from '../net/bus/jetstream/stream-client.ts';
 import { isPredastoreError, PredastoreError, wrapError } from '../base/core/errors.ts';
 import type { NodeId } from '../base/core/ids.ts';
-import { METADATA_CONSUMERS_MAX, METADATA_HISTORY, METADATA_RECORD_BYTES_MAX } from '../base/core/limits.ts';
+import {
+  METADATA_CONSUMERS_MAX,
+  METADATA_SUBJECT_LIMIT,
+  METADATA_RECORD_BYTES_MAX,
+} from '../base/core/limits.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import { noMetrics } from '../base/platform/metrics.ts';
 import { withStartupRetry, classifyStartupFailure } from '../base/platform/startup-retry.ts';
@@ -188,7 +192,7 @@ function streamSettings(replicas: number): StreamSettings {
     subjects: [METADATA_SUBJECTS],
     replicas,
     purpose: 'key-value',
-    history: METADATA_HISTORY,
+    history: METADATA_SUBJECT_LIMIT,
     keepsAllMessages: true,
     // Headers count; the largest record has 64 KiB of room.
     messageBytesMax: METADATA_RECORD_BYTES_MAX + 64 * 1024,

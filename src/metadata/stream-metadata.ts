@@ -27,7 +27,7 @@ import type { QueuedRepair, RepairEntry, RepairJournal } from './blobs/repair-jo
 import { openLeases, type Leases } from './leases/open-leases.ts';
 import type { Versioned } from './records/commits.ts';
 import type { CommitProbe } from './log/commit-probe.ts';
-import { CompleteHistory } from './space/complete-history.ts';
+import { StreamCompleteness } from './space/stream-completeness.ts';
 import type { Disclosures } from './log/disclosures.ts';
 import { MetadataPace, type PaceSources } from './log/pace/metadata-pace.ts';
 import type { PeerProof } from './log/peer-proof.ts';
@@ -154,7 +154,7 @@ export class StreamMetadata {
   readonly buckets: BucketTable;
   readonly uploads: UploadTable;
   readonly members: MemberTable;
-  readonly history: CompleteHistory;
+  readonly completeness: StreamCompleteness;
   readonly version: VersionKeeper;
   readonly joinTokens: JoinTokenTable;
   readonly accessKeys: AccessKeyTable;
@@ -208,14 +208,14 @@ export class StreamMetadata {
     this.objects = objectTable(tables, feed.renames);
     this.versions = versionTable(tables);
     this.members = memberTable(tables, parts.disclosures);
-    this.history = new CompleteHistory({ ...parts, catchUp: tables.catchUp });
+    this.completeness = new StreamCompleteness({ ...parts, catchUp: tables.catchUp });
     this.version = new VersionKeeper({ ...parts, ...tables });
     this.leases = this.#openLeases(tables);
-    const { holds } = this.leases;
-    this.buckets = bucketTable({ log, view, holds, catchUp: () => this.#catchUp() });
+    const { delays } = this.leases;
+    this.buckets = bucketTable({ log, view, delays, catchUp: () => this.#catchUp() });
     this.uploads = uploadTable(tables);
     this.joinTokens = joinTokenTable(tables);
-    this.accessKeys = accessKeyTable(tables, holds);
+    this.accessKeys = accessKeyTable(tables, delays);
     this.kmsKeys = kmsKeyTable(tables, admin);
     this.keyErasure = new KeyErasureSteps(parts);
     this.lifecycle = lifecycleTable(tables);
@@ -233,7 +233,7 @@ export class StreamMetadata {
     this.#reclaimClock = new ReclaimClock(clock, parts.logger);
     const following = {
       ...parts,
-      holds,
+      delays,
       signal: this.#closing.signal,
       onMembers: () => this.members.notify(),
       onFetched: (bytes: number) => void (this.#fetchedBytes += bytes),
@@ -312,7 +312,7 @@ export class StreamMetadata {
       room.run(signal),
       truncation.run(signal),
       new SnapshotCollector({ ...this.#parts, catchUp: () => this.#catchUpWritten() }, signal).run(),
-      this.history.run(signal),
+      this.completeness.run(signal),
       this.version.run(signal),
       this.revokedSessions.run(signal),
       this.#parts.commitProbe?.run(signal),

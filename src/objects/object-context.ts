@@ -2,7 +2,7 @@
 // the `BlobContext`.
 
 import type { KeyLocks } from '../base/platform/key-locks.ts';
-import type { ChangeHolds } from '../metadata/leases/change-holds.ts';
+import type { ChangeDelays } from '../metadata/leases/change-delays.ts';
 import type { KmsSecrets } from './customer-key.ts';
 import type { MetadataStore } from '../metadata/metadata-store.ts';
 import type { BlobPins } from '../metadata/quorum/blob-pins.ts';
@@ -25,7 +25,7 @@ export interface ObjectContext extends BlobContext {
   /** Ends locks. Its latest time is that of `clock`, which dates the records. */
   readonly time: TrustedTime;
   /** Absent: no node has read leases. */
-  readonly holds?: Pick<ChangeHolds, 'wait'>;
+  readonly delays?: Pick<ChangeDelays, 'wait'>;
   readonly turns: KeyLocks;
   readonly bodyTurns: BodyTurns;
   readonly kmsSecrets: KmsSecrets;

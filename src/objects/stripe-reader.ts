@@ -6,7 +6,7 @@
 
 import { bodyBuffers } from '../base/core/buffer-pool.ts';
 import { PredastoreError } from '../base/core/errors.ts';
-import { HeldBytes, PINNED_BYTES_MAX } from '../base/core/held-bytes.ts';
+import { CollectedBytes, PINNED_BYTES_MAX } from '../base/core/collected-bytes.ts';
 import {
   runStripes,
   storedCellBytes,
@@ -27,7 +27,7 @@ export interface StripeRun {
   readonly first: Stripe;
   readonly stripes: number;
   /** In the order of the body. The consumer releases them. */
-  readonly bytes: HeldBytes;
+  readonly bytes: CollectedBytes;
 }
 
 interface StripeOptions {
@@ -69,7 +69,7 @@ export async function* readStripes(
 
 class RunFiller implements StripeRun {
   readonly first: Stripe;
-  readonly bytes: HeldBytes;
+  readonly bytes: CollectedBytes;
   /** It takes one stripe, and copies it. */
   readonly isNarrow: boolean;
   readonly #shape: BlobShape;
@@ -84,7 +84,7 @@ class RunFiller implements StripeRun {
     this.#clock = clock;
     this.#begunMs = clock.monotonicMs();
     this.#stripesMax = isNarrow ? 1 : Math.max(1, runStripes(shape, first.number));
-    this.bytes = new HeldBytes(this.#stripesMax * first.dataBytes, isNarrow ? 0 : PINNED_BYTES_MAX);
+    this.bytes = new CollectedBytes(this.#stripesMax * first.dataBytes, isNarrow ? 0 : PINNED_BYTES_MAX);
   }
 
   /** The number of completed stripes. */

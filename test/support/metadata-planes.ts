@@ -8,7 +8,7 @@ import { jetstreamManager } from '@nats-io/jetstream';
 import { Kvm } from '@nats-io/kv';
 
 import { connectBus, type Bus } from '../../src/net/bus/connection.ts';
-import { unlimitedHistory } from '../../src/net/bus/jetstream/history-limits.ts';
+import { unlimitedSubjects } from '../../src/net/bus/jetstream/subject-limits.ts';
 import { nodeId } from '../../src/base/core/ids.ts';
 import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
 import { openMetadata, type MetadataOptions } from '../../src/metadata/open-metadata.ts';
@@ -122,7 +122,7 @@ export class MetadataPlanes {
 export async function removeClusterVersion({ plane, bus }: Pick<TestPlane, 'plane' | 'bus'>): Promise<void> {
   await (await new Kvm(bus.control.nats).open('s3')).delete('_m.version');
   await until(() => Promise.resolve(plane.members.clusterVersion === 0));
-  await (await jetstreamManager(bus.control.nats)).streams.update(METADATA_STREAM, unlimitedHistory(1));
+  await (await jetstreamManager(bus.control.nats)).streams.update(METADATA_STREAM, unlimitedSubjects(1));
 }
 
 /** The names on a page, prefixes as they are. Afterwards the view has written every earlier commit. */

@@ -27,7 +27,7 @@ export class RestoreBench {
         await hook?.();
       };
     this.service = base.serviceWith({
-      snapshots: { ...snapshotParts(plane), historyProblem: () => undefined },
+      snapshots: { ...snapshotParts(plane), completenessProblem: () => undefined },
       keyService: {
         choose: async (account, name) => ({
           arn: arnOf(account, name),

@@ -154,7 +154,7 @@ const UNRESTRICTED = {
   view: CURRENT_VIEW,
   leases: {
     records: { find: () => undefined },
-    holds: { isHolding: false, wait: () => undefined, noted: () => undefined },
+    delays: { isDelaying: false, wait: () => undefined, noted: () => undefined },
   },
   snapshotBuckets: { viewed: () => undefined, resolve: async () => undefined },
   unlistedProxies: { note: () => undefined },
@@ -184,7 +184,7 @@ const WITHOUT_NODE = {
   sts: { audit: { issued: () => undefined, refused: () => undefined } },
   usage: absent('ServiceUnavailable', { catchUp: async () => undefined, buckets: () => [] }),
   snapshots: absent('ServiceUnavailable', {
-    historyProblem: () => undefined,
+    completenessProblem: () => undefined,
     catalog: absent('ServiceUnavailable'),
     schedules: absent('ServiceUnavailable'),
   }),
@@ -235,7 +235,7 @@ export class ServiceBench {
     };
     const omitted = new Set(OMITTED_STAGES);
     if (this.parts.view === CURRENT_VIEW) omitted.add('current view');
-    if (this.parts.leases === UNRESTRICTED.leases) omitted.add('held reply');
+    if (this.parts.leases === UNRESTRICTED.leases) omitted.add('delayed reply');
     const features = (table) => withAccountRemoval(this.parts, table);
     const pipeline = requestPipeline(this.parts, { features }).filter(([name]) => !omitted.has(name));
     this.table = createService(this.parts, otherHandlers(this.parts), pipeline);

@@ -51,7 +51,7 @@ export class SnapshotService {
     const node = { plane, skewMs: 0, wake: undefined, onIdle: undefined };
     node.snapshots = {
       ...snapshotParts(plane),
-      historyProblem: () => undefined,
+      completenessProblem: () => undefined,
     };
     const clock = { nowMs: () => this.nowMs };
     const tokens = new SessionTokens(Buffer.alloc(32), clock);

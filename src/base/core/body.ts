@@ -7,7 +7,7 @@
 
 import type { BodyAdmission } from './body-admission.ts';
 import { bodyBuffers } from './buffer-pool.ts';
-import { HeldBytes, PINNED_BYTES_MAX } from './held-bytes.ts';
+import { CollectedBytes, PINNED_BYTES_MAX } from './collected-bytes.ts';
 import { CELL_BYTES } from './limits.ts';
 
 /** Digests that a sender may claim for a body, by their S3 names in lower case. */
@@ -47,7 +47,7 @@ export interface SenderSpeed {
 export interface BodyBytes extends AsyncIterable<Uint8Array> {
   /**
    * A consumer may call it before its first read. Each chunk is then valid only until the next one is
-   * requested, unless `HeldBytes` keeps it. That spares the producer a copy.
+   * requested, unless `CollectedBytes` keeps it. That spares the producer a copy.
    */
   readonly borrow?: (sender: SenderSpeed) => void;
 }
@@ -80,7 +80,7 @@ export interface OutgoingBody {
    * The last byte comes only after the source has ended without an error. A reader that stops early calls
    * `return()` of `bytes`.
    */
-  readonly take?: (limitBytes: number) => Promise<HeldBytes>;
+  readonly take?: (limitBytes: number) => Promise<CollectedBytes>;
   /** The next `limitBytes` that the body's memory reservation covers. It may grow for a fast client. */
   readonly windowBytes?: (isClientFast?: boolean) => number;
   /** Keeps that reservation after the last `take`, until the returned function is called. */
@@ -165,10 +165,10 @@ export class BorrowedBufferBody implements OutgoingBody {
   }
 
   /** Up to a cell is copied into one buffer, so that a slow reader holds no more than that. */
-  readonly take = async (limitBytes: number): Promise<HeldBytes> => {
+  readonly take = async (limitBytes: number): Promise<CollectedBytes> => {
     const wanted = Math.min(limitBytes, this.#leftBytes);
     const pinnedBytesMax = Math.max(PINNED_BYTES_MAX, PINNED_FACTOR * limitBytes);
-    const held = new HeldBytes(wanted, limitBytes > CELL_BYTES ? pinnedBytesMax : 0);
+    const held = new CollectedBytes(wanted, limitBytes > CELL_BYTES ? pinnedBytesMax : 0);
     while (!this.#fill(held, wanted))
       if (!this.#accept(await this.#portions.next())) throw new RangeError('a body is shorter than it said');
     this.#leftBytes -= wanted;
@@ -177,7 +177,7 @@ export class BorrowedBufferBody implements OutgoingBody {
   };
 
   /** Returns false if the unread chunks end before `held` has `lengthBytes`. */
-  #fill(held: HeldBytes, lengthBytes: number): boolean {
+  #fill(held: CollectedBytes, lengthBytes: number): boolean {
     for (let room = lengthBytes - held.length; room > 0; room = lengthBytes - held.length) {
       const chunk = this.#rest.pop();
       if (chunk === undefined) return false;

@@ -395,7 +395,7 @@ export const METADATA_PACK_BYTES_MAX = 8 * MIB;
  * Messages of one subject that a stream of an earlier release keeps at least, until every node is upgraded. A
  * view that lags by fewer never sees a gap.
  */
-export const METADATA_HISTORY = 7;
+export const METADATA_SUBJECT_LIMIT = 7;
 /**
  * Messages that the stream keeps when it is truncated. A NATS server reads them all after a crash, before
  * its elections begin: a million cost it 600 MB of memory and seconds of every start.

@@ -17,10 +17,10 @@ import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
 import { isS3Error } from '../../contracts/s3-errors.ts';
 import type { Reservation } from '../../metadata/quota/quota-gate.ts';
 import type { Versioned } from '../../metadata/records/commits.ts';
-import { commitOnce, type CommitTarget } from '../../objects/commit/commit-object.ts';
+import { tryCommit, type CommitTarget } from '../../objects/commit/commit-object.ts';
 import { versioningOf } from '../../objects/commit/next-version.ts';
 import { withoutRemovedNodes } from '../../objects/commit/removed-nodes.ts';
-import { retryCommit } from '../../objects/commit/retry-commit.ts';
+import { retryWhileRaced } from '../../objects/commit/retry-commit.ts';
 import { isQuotaRefusal, withRoomForObject } from '../../objects/commit/within-quota.ts';
 import { evaluateWriteConditions } from '../../objects/conditions.ts';
 import type { ObjectCipher } from '../../objects/customer-key.ts';
@@ -185,7 +185,7 @@ function commit(context: ObjectContext, request: AppendInput, stored: Stored): P
   let tries = 0;
   let merge: Merge | undefined;
   // The preconditions do not limit the tries: a change that keeps the bytes must not fail the request.
-  return retryCommit<Committed>(context, {}, async () => {
+  return retryWhileRaced<Committed>(context, {}, async () => {
     tries += 1;
     const current = tries === 1 && !merges ? first : await findTarget(context, request, first);
     if ('kind' in current) return current;
@@ -208,7 +208,7 @@ function commit(context: ObjectContext, request: AppendInput, stored: Stored): P
     assert(record.size === request.offsetBytes + body.lengthBytes, 'an append begins at its offset');
     // Only the new blob needs the write floor.
     withoutRemovedNodes(context, { blobs: record.blobs.slice(-1) });
-    return commitOnce(context, target, record, {
+    return tryCommit(context, target, record, {
       kind: 'go',
       expected: { revision: current.revision },
       current,

@@ -33,7 +33,7 @@ export function createPublisher(
     admin: () => StreamAdmin.open(connection),
     buckets: metadata.buckets,
     disclosures: metadata.disclosures,
-    holds: metadata.leases.holds,
+    delays: metadata.leases.delays,
     localSequence: () => metadata.localSequence,
     history: () => metadata.lineage.history,
     lease: new LeaderLease({ values, clock, holder, connection }),

@@ -15,12 +15,12 @@
 //   5. A commit has the events that its bucket's configuration asked for at that point of the stream.
 //
 // Truncation waits for the publisher only up to a limit (metadata/space/stream-truncation.ts). One loss is
-// not counted: while the stream has a history limit, it keeps only the last overwrites of a key
-// (metadata/space/complete-history.ts).
+// not counted: while the stream has a limit for each subject, it keeps only the last overwrites of a key
+// (metadata/space/stream-completeness.ts).
 
 import { createHash } from 'node:crypto';
 import { decodeCaller } from '../../contracts/event-caller.ts';
-import type { ChangeHolds } from '../../metadata/leases/change-holds.ts';
+import type { ChangeDelays } from '../../metadata/leases/change-delays.ts';
 import { decodeNote } from '../../metadata/records/event-note.ts';
 import { decodeBucket, decodeObject } from '../../metadata/records/record-codec.ts';
 import {
@@ -42,7 +42,7 @@ import { groupBy } from '../../base/core/maps.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { AT_ONCE, supervise, Task, warnOfFailure } from '../../base/platform/task.ts';
-import { notifiedAt, truncatedTo, wasNotifiedAfter } from './bucket-history.ts';
+import { notifiedAt, truncatedTo, wasNotifiedAfter } from './earlier-buckets.ts';
 import {
   accountEventSubject,
   eventDocument,
@@ -73,7 +73,7 @@ export interface EventPublisherParts extends Runtime {
   readonly buckets: Pick<BucketTable, 'list'>;
   /** An event reveals its change, so it waits for the read leases of other nodes as a reply does. */
   readonly disclosures: MetadataPlane['disclosures'];
-  readonly holds: Pick<ChangeHolds, 'noted' | 'wait'>;
+  readonly delays: Pick<ChangeDelays, 'noted' | 'wait'>;
   /** The sequence of the last commit that this node has received. It sends nothing. */
   readonly localSequence: () => number;
   /** As of this node's view. */
@@ -331,17 +331,17 @@ class Following {
    * whose webhook does not exist.
    */
   async #publish(waiting: readonly OrderedEvent[]): Promise<number> {
-    const { events, webhooks, holds, disclosures } = this.#parts;
+    const { events, webhooks, delays, disclosures } = this.#parts;
     const sequence = waiting.at(-1)?.change.sequence ?? 0;
     // A consumer that reads the object on any node must find the change.
     await disclosures.ofMessages(sequence);
-    await holds.noted(sequence);
+    await delays.noted(sequence);
     const lines = groupBy(waiting, (event) => event.orderedBy);
     let withoutWebhook = 0;
     await Promise.all(
       [...lines.values()].map(async (line) => {
         const change = line[0]?.change;
-        if (change !== undefined) await holds.wait({ bucket: change.bucket.name, keys: [change.key] });
+        if (change !== undefined) await delays.wait({ bucket: change.bucket.name, keys: [change.key] });
         for (const event of line) {
           if (!('webhook' in event)) await events.publish(event);
           else if ((await webhooks.append(event)) === 'no-webhook') withoutWebhook += 1;

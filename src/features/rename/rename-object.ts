@@ -15,7 +15,7 @@ import { bucketSurvivedCommit, bucketUnchanged } from '../../objects/commit/buck
 import { withCaller } from '../../objects/commit/commit-note.ts';
 import { versioningOf } from '../../objects/commit/next-version.ts';
 import { countsRemovedNode, withoutRemovedNodes } from '../../objects/commit/removed-nodes.ts';
-import { retryCommit } from '../../objects/commit/retry-commit.ts';
+import { retryWhileRaced } from '../../objects/commit/retry-commit.ts';
 import { commitMoveWithinQuota } from '../../objects/commit/within-quota.ts';
 import { evaluateReadConditions, unconditional } from '../../objects/conditions.ts';
 import type { ObjectContext } from '../../objects/object-context.ts';
@@ -57,7 +57,7 @@ interface Decision {
 }
 
 export async function renameObject(context: ObjectContext, request: RenameRequest): Promise<RenameOutcome> {
-  return retryCommit<RenameOutcome>(context, request.conditions, () => tryToRename(context, request));
+  return retryWhileRaced<RenameOutcome>(context, request.conditions, () => tryToRename(context, request));
 }
 
 async function tryToRename(context: ObjectContext, request: RenameRequest): Promise<Attempt> {

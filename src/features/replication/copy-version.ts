@@ -102,7 +102,7 @@ export async function copyVersion(
   const version = await addressed(parts, given);
   if (version === undefined) return SKIPPED;
   // The version was read from the view, so its hold exists. The bucket's settings may be older than that.
-  await parts.holds?.wait({ bucket: version.bucket.name, keys: [version.key] });
+  await parts.delays?.wait({ bucket: version.bucket.name, keys: [version.key] });
   // The bucket has every version of its own, so asking it for the copy would confirm one.
   if (version.destination.refusal === IS_SOURCE && version.pendingWork !== undefined)
     return fail(parts, version, IS_SOURCE);

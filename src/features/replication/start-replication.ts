@@ -74,7 +74,7 @@ function startReplicator(node: FeatureContext, sites: ReplicationSites, runtime:
       const { site } = access;
       const transfers = {
         metadata,
-        holds: metadata.leases.holds,
+        delays: metadata.leases.delays,
         isDefault: site.config.name === config.sites[0]?.name,
         uploads: openUploadsAt(site, values),
         gate: new TransferGate(clock),

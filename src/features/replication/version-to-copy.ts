@@ -2,7 +2,7 @@
 
 import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
 import type { CopyRecord, ObjectRecord } from '../../contracts/records.ts';
-import type { ChangeHolds } from '../../metadata/leases/change-holds.ts';
+import type { ChangeDelays } from '../../metadata/leases/change-delays.ts';
 import type { MetadataStore } from '../../metadata/metadata-store.ts';
 import { takesReplicas, type PendingWork } from '../../objects/copy-state.ts';
 import type { ObjectLocator, ObjectStore } from '../../objects/object-store.ts';
@@ -20,7 +20,7 @@ export interface CopyParts {
   readonly objects: Pick<ObjectStore, 'get' | 'head' | 'revise'>;
   readonly metadata: Pick<MetadataStore, 'versions'>;
   /** Absent: no node has read leases. */
-  readonly holds?: Pick<ChangeHolds, 'wait'>;
+  readonly delays?: Pick<ChangeDelays, 'wait'>;
   readonly newRequestId: () => string;
   readonly site: RemoteSite;
   /** Whether ARNs without a site name mean this site. */

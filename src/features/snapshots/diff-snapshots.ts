@@ -41,9 +41,9 @@ export async function diffSnapshots(
   });
   if (page === 'gone') throw noSuchSnapshot(request.From);
   // Like a listing, a diff must not show a change while a node may still serve the old object under a lease.
-  const held = parts.leases.holds.wait({ bucket: bucket.name, prefix });
-  if (held !== undefined) caller.call?.admission?.yieldSlot();
-  await held;
+  const delay = parts.leases.delays.wait({ bucket: bucket.name, prefix });
+  if (delay !== undefined) caller.call?.admission?.yieldSlot();
+  await delay;
   return fittingPage(page.entries.map(changeOf), page.next);
 }
 

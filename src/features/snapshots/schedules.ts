@@ -46,10 +46,10 @@ export async function putSchedule(
   caller: SnapshotCaller,
   request: PutRequest,
 ): Promise<Record<string, never>> {
-  const { schedules, catalog, historyProblem, exists } = parts.snapshots;
+  const { schedules, catalog, completenessProblem, exists } = parts.snapshots;
   const names = namesIn(request);
   await requireRunnable(parts, caller, names, request);
-  const problem = historyProblem();
+  const problem = completenessProblem();
   if (problem !== undefined) throw invalidRequest(problem);
   const creator = await creatorOf(parts, caller);
   await changeSchedule(parts, caller, request.Name, (before) => {

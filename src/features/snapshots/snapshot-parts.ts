@@ -12,7 +12,7 @@ export interface SnapshotParts {
   readonly catalog: Pick<SnapshotTable, 'viewedAll' | 'get' | 'list' | 'create' | 'change' | 'changes'>;
   readonly schedules: ScheduleTable;
   /** Why no snapshot can be taken yet, with the remedy; undefined if one can. */
-  readonly historyProblem: () => string | undefined;
+  readonly completenessProblem: () => string | undefined;
   /** The buckets of all accounts in name order, with every change acknowledged before the call. */
   readonly allBuckets: () => Promise<readonly BucketRecord[]>;
   /** From the local view. A new bucket of the same name is another bucket. */

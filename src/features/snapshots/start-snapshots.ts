@@ -36,7 +36,7 @@ export function snapshotParts(metadata: MetadataPlane): SnapshotParts {
   return {
     catalog: metadata.snapshots,
     schedules: scheduleTable(metadata),
-    historyProblem: () => metadata.history.problem(),
+    completenessProblem: () => metadata.completeness.problem(),
     allBuckets: async () => (await metadata.buckets.list()).map(({ record }) => record),
     sourceOf: (covered) => sourceIn(metadata, covered),
     exists: (covered) => sourceIn(metadata, covered).deleted === undefined,

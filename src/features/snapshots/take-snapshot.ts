@@ -61,9 +61,9 @@ async function commit(
   { name, lockedUntil, schedule, check }: SnapshotOrder,
   buckets: readonly BucketRecord[],
 ): Promise<SnapshotRecord> {
-  const { catalog, historyProblem } = parts.snapshots;
+  const { catalog, completenessProblem } = parts.snapshots;
   const outcome = await catalog.create((number, existing) => {
-    const problem = historyProblem();
+    const problem = completenessProblem();
     if (problem !== undefined) throw invalidRequest(problem);
     check?.(existing);
     if (name !== undefined && existing.some((other) => other.account === account && other.name === name))

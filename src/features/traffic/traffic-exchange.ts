@@ -18,7 +18,7 @@ import { Task } from '../../base/platform/task.ts';
 import { TrafficMeter } from '../../s3/gateway/traffic-meter.ts';
 import type { ShardRepairTotals } from '../../objects/maintenance/shard-repairer.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { SAMPLE_MS, slotAt, TrafficHistory, type TimedSample } from './traffic-history.ts';
+import { SAMPLE_MS, slotAt, TrafficHour, type TimedSample } from './traffic-hour.ts';
 
 const sampleList = json<readonly TimedSample[]>(is(Array.isArray));
 const SAMPLES = new PeerNotice('s3.traffic', sampleList);
@@ -62,7 +62,7 @@ export class TrafficExchange {
   readonly #bus: Bus;
   readonly #self: NodeId;
   readonly #runtime: Runtime;
-  readonly #hour: TrafficHistory;
+  readonly #hour: TrafficHour;
   readonly #stopping = new AbortController();
   readonly #subscriptions: Subscription[];
   readonly #running: Promise<unknown>;
@@ -77,7 +77,7 @@ export class TrafficExchange {
     this.#bus = bus;
     this.#self = self;
     this.#runtime = runtime;
-    this.#hour = new TrafficHistory(clock.nowMs());
+    this.#hour = new TrafficHour(clock.nowMs());
     this.#startedMs = clock.monotonicMs();
     const listening = SAMPLES.listen(bus.control, (node, samples, { headers: sent }) => {
       if (Number(sent?.get(VERSION_HEADER)) >= CLUSTER_VERSION) this.#earlier.delete(node);

@@ -1,4 +1,4 @@
-// Lets the members tell each other which changes their leased reads include, so that a hold can end before
+// Lets the members tell each other which changes their leased reads include, so that a delay can end before
 // its timeout (docs/internals/decisions/0033-read-leases.md).
 //
 // Invariants:
@@ -19,7 +19,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { RevisionWaiters } from '../log/revision-waiters.ts';
 import type { View } from '../view/view.ts';
-import { holdMsFor } from './holds.ts';
+import { delayMsFor } from './delays.ts';
 
 const acknowledgement = fields({ stream: text, startedAt: text, position: count }, {});
 type Acknowledgement = TypeOf<typeof acknowledgement>;
@@ -93,11 +93,11 @@ export class Acknowledgements {
     if (before === undefined || before !== this.#members.get(id)) this.#awaitFormerMembers();
   }
 
-  /** Called for every batch, after `noteMember`. The other nodes are told only if the batch made a hold. */
-  notePosition({ applied, safe }: TailPosition, hasHolds: boolean): void {
+  /** Called for every batch, after `noteMember`. The other nodes are told only if the batch made a delay. */
+  notePosition({ applied, safe }: TailPosition, hasDelays: boolean): void {
     const { connection, self, view } = this.#parts;
     this.#completeTo = safe < applied ? NOTHING : applied;
-    const startedAt = hasHolds ? this.#ownStart() : undefined;
+    const startedAt = hasDelays ? this.#ownStart() : undefined;
     if (startedAt === undefined) return;
     this.#acknowledged = Math.max(this.#acknowledged, applied);
     NOTICE.announce(connection, self, { stream: view.stream, startedAt, position: applied });
@@ -133,7 +133,7 @@ export class Acknowledgements {
   }
 
   #awaitFormerMembers(): void {
-    this.#membersSettledMs = this.#parts.clock.monotonicMs() + holdMsFor(FAST_READ_LIMITS.leaseMsMax);
+    this.#membersSettledMs = this.#parts.clock.monotonicMs() + delayMsFor(FAST_READ_LIMITS.leaseMsMax);
     for (const id of this.#received.keys()) if (!this.#members.has(id)) this.#received.delete(id);
   }
 }

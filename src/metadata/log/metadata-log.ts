@@ -41,7 +41,7 @@ import type { LastMessage, OutgoingMessage, StreamClient } from '../../net/bus/j
 import { assert, present } from '../../base/core/assert.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId, WriteId } from '../../base/core/ids.ts';
-import { METADATA_HISTORY } from '../../base/core/limits.ts';
+import { METADATA_SUBJECT_LIMIT } from '../../base/core/limits.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { Attempt } from './attempt.ts';
@@ -365,7 +365,7 @@ export class MetadataLog {
     // An unanswered try may have been stored and overwritten unseen. Without an expectation it would be
     // stored twice. So may a refused one in a group, whose id the stream does not check.
     const mayBeMissed =
-      (attempt.isUnsure || sharesGuard) && watch.gaps > 0 && watch.others >= METADATA_HISTORY;
+      (attempt.isUnsure || sharesGuard) && watch.gaps > 0 && watch.others >= METADATA_SUBJECT_LIMIT;
     if (mayBeMissed && places.every(({ expected }) => expected === 'any')) throw unknownOutcome();
     return next;
   }
@@ -559,7 +559,7 @@ interface Pending {
 function isWhole({ own, gaps, others }: CommitWatch, gapsBefore: number, attempt: Attempt): boolean {
   if (gaps === 0) return true;
   if (gaps > gapsBefore) return false;
-  if (own.length === 0 && others < METADATA_HISTORY && attempt.timeoutMs() > 0) return true;
+  if (own.length === 0 && others < METADATA_SUBJECT_LIMIT && attempt.timeoutMs() > 0) return true;
   throw unknownOutcome();
 }
 

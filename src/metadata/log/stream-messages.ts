@@ -2,7 +2,7 @@
 // ones from the stream itself.
 //
 // Invariant: `read` returns only messages that this node has also received, so the bucket policies, access
-// keys and read lease holds of the node are at least as new as any of them.
+// keys and read lease delays of the node are at least as new as any of them.
 
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { MessagePairs } from '../../net/bus/jetstream/message-pairs.ts';
@@ -97,7 +97,7 @@ export class StreamMessages {
   async read({ from, to, take }: ReadRequest): Promise<void> {
     const { feed, catchUp, logger } = this.#parts;
     const session = await this.#open(from);
-    // The change feed reads only where the history is complete.
+    // The change feed reads only where the stream is complete.
     const pairs = new MessagePairs(0);
     let last = from - 1;
     let hasGaps = false;

@@ -33,8 +33,8 @@ export interface CommitWatch {
   /** The number of messages from other commits. */
   others: number;
   /**
-   * How often messages were skipped. The stream drops a message once its subject has METADATA_HISTORY newer
-   * ones.
+   * How often messages were skipped. The stream drops a message once its subject has METADATA_SUBJECT_LIMIT
+   * newer ones.
    */
   gaps: number;
   readonly end: () => void;

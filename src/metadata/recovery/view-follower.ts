@@ -12,7 +12,7 @@ import type { TailBatch, TailFollower, TailPosition } from '../../net/bus/jetstr
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import type { ChangeHolds } from '../leases/change-holds.ts';
+import type { ChangeDelays } from '../leases/change-delays.ts';
 import { decodeFloor, decodeTruncation } from '../records/record-codec.ts';
 import { storedMsOf } from './stream-lineage.ts';
 import { fetchOnce, type ViewTransport } from './view-transfer.ts';
@@ -38,7 +38,7 @@ export interface FollowerParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly feed: ViewFeed;
   readonly log: MetadataLog;
   readonly trust: StreamTrust;
-  readonly holds: Pick<ChangeHolds, 'noteBatch' | 'noteNewView'>;
+  readonly delays: Pick<ChangeDelays, 'noteBatch' | 'noteNewView'>;
   readonly admin: StreamAdmin;
   readonly room: Pick<MetadataCapacity, 'grown'>;
   readonly connection: BusConnection;
@@ -172,10 +172,10 @@ export class ViewFollower implements TailFollower {
 
   /** Only while the tail delivers nothing. */
   async replaceView(replace: () => Promise<void>): Promise<TailPosition> {
-    const { feed, holds, onMembers } = this.#parts;
+    const { feed, delays, onMembers } = this.#parts;
     this.isReplacing = true;
     try {
-      const position = await feed.replace(() => replace().finally(() => holds.noteNewView()));
+      const position = await feed.replace(() => replace().finally(() => delays.noteNewView()));
       onMembers();
       return position;
     } finally {
@@ -214,11 +214,11 @@ export class ViewFollower implements TailFollower {
   }
 
   apply(batch: TailBatch): Promise<void> {
-    const { view, feed, holds, room, trust, onMembers } = this.#parts;
+    const { view, feed, delays, room, trust, onMembers } = this.#parts;
     // A session may outlast the fence, and would then mix two histories in the view.
     trust.throwIfFenced();
     const membersChanged = view.decoded.anticipate(batch);
-    holds.noteBatch(batch);
+    delays.noteBatch(batch);
     // Callers that wait for the batch find its records already decoded.
     const applied = feed.apply(batch);
     if (membersChanged) onMembers();

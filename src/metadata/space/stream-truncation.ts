@@ -21,7 +21,7 @@
 import type { BusConnection } from '../../net/bus/connection.ts';
 import type { StreamAdmin, StreamState } from '../../net/bus/jetstream/stream-admin.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { METADATA_HISTORY, VIEW_ABSENCE_TIMEOUT_MS } from '../../base/core/limits.ts';
+import { METADATA_SUBJECT_LIMIT, VIEW_ABSENCE_TIMEOUT_MS } from '../../base/core/limits.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { AT_ONCE, Task } from '../../base/platform/task.ts';
@@ -55,7 +55,7 @@ const MEMORY_PER_MESSAGE_BYTES = 2 * 1024;
 
 export interface TruncationOptions extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly log: Pick<MetadataLog, 'last' | 'commit'>;
-  readonly admin: Pick<StreamAdmin, 'state' | 'truncate' | 'limitHistory'>;
+  readonly admin: Pick<StreamAdmin, 'state' | 'truncate' | 'limitSubjects'>;
   readonly connection: Pick<BusConnection, 'ask'>;
   readonly comparison: Pick<ViewComparison, 'compare'>;
   readonly self: NodeId;
@@ -181,7 +181,7 @@ export class StreamTruncation {
   /** Precedes the first truncation (T2). */
   async #begin(): Promise<void> {
     const { admin, log, logger } = this.#options;
-    await admin.limitHistory(METADATA_STREAM, METADATA_HISTORY);
+    await admin.limitSubjects(METADATA_STREAM, METADATA_SUBJECT_LIMIT);
     await log.commit({
       subject: TRUNCATION_SUBJECT,
       record: encodeRecord({ v: 1, upTo: 0 }),

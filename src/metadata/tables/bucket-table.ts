@@ -9,12 +9,12 @@ import type { CommitOutcome, Expectation, RequestBarrier, Versioned } from '../r
 import { encodeRecord } from '../records/record-codec.ts';
 import { removeKeepingPolicy } from './last-policies.ts';
 import { bucketSubject } from '../subjects.ts';
-import type { CommitHolds, TableParts } from './table-parts.ts';
+import type { CommitDelays, TableParts } from './table-parts.ts';
 
 export type BucketTable = ReturnType<typeof bucketTable>;
 
 interface BucketTableParts extends Pick<TableParts, 'log' | 'view'> {
-  readonly holds: CommitHolds;
+  readonly delays: CommitDelays;
   /** Waits until every earlier commit has been delivered. */
   readonly catchUp: () => Promise<unknown>;
 }
@@ -84,7 +84,7 @@ async function commitBucket(
   record: BucketRecord | undefined,
   expected: Expectation,
 ): Promise<CommitOutcome> {
-  const { log, view, holds } = parts;
+  const { log, view, delays } = parts;
   const current = view.decoded.buckets.get(name);
   const commit = (next: BucketRecord | undefined, over: Expectation): Promise<CommitOutcome> => {
     const change = { subject: bucketSubject(name), record: next && encodeRecord(next), expected: over };
@@ -95,7 +95,7 @@ async function commitBucket(
     return commit(record, expected);
   // The caller has read the record that it expects from the view, so another one there is newer.
   if (expected !== 'any' && expected.revision !== current.revision) return { kind: 'conflict' };
-  const ended = await endLeases(holds, current, (unleased) =>
+  const ended = await endLeases(delays, current, (unleased) =>
     commit(unleased, { revision: current.revision }),
   );
   return ended.kind === 'conflict' ? ended : commit(record, { revision: ended.revision });

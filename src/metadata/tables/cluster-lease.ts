@@ -10,7 +10,7 @@ import { count, fields, flag } from '../../contracts/stored-fields.ts';
 import type { CommitOutcome, Expectation } from '../records/commits.ts';
 import { recordKind, SINGLE } from '../records/record-kind.ts';
 import { compareAndSet, storedAt } from './record-table.ts';
-import type { CommitHolds, TableParts } from './table-parts.ts';
+import type { CommitDelays, TableParts } from './table-parts.ts';
 import type { DecodedTables } from '../view/decoded-tables.ts';
 
 /** With `isEnding`, no new read uses the lease. */
@@ -42,7 +42,7 @@ export function leaseMsFor(decoded: DecodedTables, bucket: BucketRecord | undefi
 export type ClusterLease = ReturnType<typeof clusterLease>;
 
 /** A duration of 0 means that the setting is off. */
-export function clusterLease(parts: TableParts, holds: CommitHolds) {
+export function clusterLease(parts: TableParts, delays: CommitDelays) {
   const stored = storedAt(parts, CLUSTER_LEASE.subject(SINGLE), CLUSTER_LEASE.decode, 'the read lease');
   const replace = async (
     before: LeaseRecord | undefined,
@@ -53,8 +53,8 @@ export function clusterLease(parts: TableParts, holds: CommitHolds) {
       return stored.write(record, expected);
     const ending = await stored.write({ ...before, isEnding: true }, expected);
     if (ending.kind === 'conflict') return ending;
-    await holds.noted(ending.revision);
-    await holds.wait({});
+    await delays.noted(ending.revision);
+    await delays.wait({});
     return stored.write(record, { revision: ending.revision });
   };
   return {

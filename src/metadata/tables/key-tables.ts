@@ -10,12 +10,12 @@ import { accessKeySubject, kmsKeySubject, METADATA_STREAM, SUCCESSION_SUBJECT } 
 import { encryptedRecords, keyUse, type EncryptedRecord, type KeyUsePage } from '../view/key-use.ts';
 import { aliasName } from '../view/decoded-tables.ts';
 import { compareAndSet, storedAt } from './record-table.ts';
-import type { CommitHolds, TableParts } from './table-parts.ts';
+import type { CommitDelays, TableParts } from './table-parts.ts';
 
 export type AccessKeyTable = ReturnType<typeof accessKeyTable>;
 export type KmsKeyTable = ReturnType<typeof kmsKeyTable>;
 
-export function accessKeyTable(parts: TableParts, holds: Pick<CommitHolds, 'wait'>) {
+export function accessKeyTable(parts: TableParts, delays: Pick<CommitDelays, 'wait'>) {
   const { accessKeys } = parts.view.decoded;
   const records = writtenRecords(parts, accessKeySubject, decodeAccessKey);
   return {
@@ -26,7 +26,7 @@ export function accessKeyTable(parts: TableParts, holds: Pick<CommitHolds, 'wait
      */
     current: async (id: string): Promise<AccessKeyRecord | undefined> => {
       const record = await records.current(id);
-      if (record === undefined || record.status !== undefined) await holds.wait({ accessKeyId: id });
+      if (record === undefined || record.status !== undefined) await delays.wait({ accessKeyId: id });
       return record;
     },
     /** As of the local view, without waiting. */

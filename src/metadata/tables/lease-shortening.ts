@@ -1,17 +1,17 @@
 // Prepares a commit that shortens or removes the read lease of a bucket, or removes the bucket.
 //
-// A node that starts knows only the newest record of a bucket, and takes the length of its holds from that.
+// A node that starts knows only the newest record of a bucket, and takes the length of its delays from that.
 // So the record keeps its old `leaseMs` until every lease of that length has expired: a first commit ends the
-// leased reads, and the actual change follows when the hold on that commit has ended. A crash between the two
-// leaves the bucket with ordinary reads.
+// leased reads, and the actual change follows when the delay on that commit has ended. A crash between the
+// two leaves the bucket with ordinary reads.
 
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { CommitOutcome, Versioned } from '../records/commits.ts';
-import type { CommitHolds } from './table-parts.ts';
+import type { CommitDelays } from './table-parts.ts';
 
 /** Resolves with the revision that the actual change must expect, or with a conflict. */
 export async function endLeases(
-  holds: CommitHolds,
+  delays: CommitDelays,
   current: Versioned<BucketRecord>,
   replace: (record: BucketRecord) => Promise<CommitOutcome>,
 ): Promise<CommitOutcome> {
@@ -19,8 +19,8 @@ export async function endLeases(
   const unleased = withoutLeasedReads(record);
   const outcome = unleased ? await replace(unleased) : ({ kind: 'committed', revision } as const);
   if (outcome.kind === 'conflict') return outcome;
-  await holds.noted(outcome.revision);
-  await holds.wait({ bucket: record.name });
+  await delays.noted(outcome.revision);
+  await delays.wait({ bucket: record.name });
   return outcome;
 }
 

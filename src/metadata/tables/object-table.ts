@@ -19,7 +19,7 @@ import { decodeObject, encodeObject } from '../records/record-codec.ts';
 import { objectSubject, parseSubject, versionName, versionSubject } from '../subjects.ts';
 import { scanObjects, type ListPage, type ListQuery } from '../view/listing.ts';
 import { escapedKey, ROW_KEY_BYTES_MAX, VERSION_TAIL_BYTES } from '../rows/view-rows.ts';
-import { recordFinder } from './key-history.ts';
+import { recordFinder } from './key-commits.ts';
 import type { TableParts } from './table-parts.ts';
 
 export interface ObjectAddress {

@@ -51,8 +51,8 @@ export interface Revealed {
   readonly settings?: boolean;
 }
 
-/** Lets a table wait until no leased read can miss its commit (leases/change-holds.ts). */
-export interface CommitHolds {
+/** Lets a table wait until no leased read can miss its commit (leases/change-delays.ts). */
+export interface CommitDelays {
   noted(revision: number): Promise<void> | undefined;
   wait(revealed: Revealed): Promise<void> | undefined;
 }

@@ -65,7 +65,7 @@ function createObjectContext(
     self,
     rules: config,
     ring,
-    holds: metadata.leases.holds,
+    delays: metadata.leases.delays,
     pins: metadata.pins,
     turns: new KeyLocks(),
     kmsSecrets,

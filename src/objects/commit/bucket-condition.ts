@@ -68,8 +68,8 @@ export async function bucketSurvivedCommit(
 
 /**
  * Whether the writer must wait until the view has the commit itself. A quota counts the commit from then on
- * (metadata/quota/quota-gate.ts), and the change of a key with leases gets its hold then
- * (service/fast-reads/held-replies.ts).
+ * (metadata/quota/quota-gate.ts), and the change of a key with leases gets its delay then
+ * (service/fast-reads/delayed-replies.ts).
  */
 function needsOwnCommit(metadata: MetadataStore, { bucket, key }: ObjectLocator): boolean {
   return metadata.quotas.isLimited(bucket) || metadata.buckets.isLeased(bucket.name, key);

@@ -23,7 +23,7 @@ import { repairPartialBatch, withdrawVersion } from './withdraw-version.ts';
 import { countsRemovedNode, withoutRemovedNodes, type ShardsNeeded } from './removed-nodes.ts';
 import { withBytesOf } from './lost-version.ts';
 import { replaceRecord } from './revise-object.ts';
-import { retryCommit } from './retry-commit.ts';
+import { retryWhileRaced } from './retry-commit.ts';
 import { appliedVersioning, commitObjectWithinQuota, type QuotaTarget } from './within-quota.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import { REVISED, type EventNote } from '../../metadata/records/event-note.ts';
@@ -65,13 +65,16 @@ export type CommitResult =
 export const UNCONDITIONAL: CommitBasis = { kind: 'go', expected: 'any' };
 
 /** Evaluates the preconditions on the current record. Compare-and-set keeps the result valid. */
-export async function decideCommit(context: ObjectContext, target: CommitTarget): Promise<CommitDecision> {
+export async function checkPreconditions(
+  context: ObjectContext,
+  target: CommitTarget,
+): Promise<CommitDecision> {
   if (unconditional(target.conditions)) return UNCONDITIONAL;
-  return evaluateCommit(target.conditions, await context.metadata.objects.get(addressOf(target)));
+  return checkPreconditionsOn(target.conditions, await context.metadata.objects.get(addressOf(target)));
 }
 
-/** Like `decideCommit`, for a record that was already read. */
-export function evaluateCommit(
+/** Like `checkPreconditions`, for a record that was already read. */
+export function checkPreconditionsOn(
   conditions: Conditions,
   current: Versioned<ObjectRecord> | undefined,
 ): CommitDecision {
@@ -89,7 +92,7 @@ export function evaluateCommit(
  * Fails with `quota-exceeded` if the record does not fit, and with `shards-unavailable` if too many of its
  * shards are on removed nodes. Nothing was written then.
  */
-export function commitOnce(
+export function tryCommit(
   context: ObjectContext,
   target: CommitTarget,
   proposed: ObjectRecord,
@@ -101,7 +104,7 @@ export function commitOnce(
   );
   const record = withoutRemovedNodes(context, proposed, target.shardsNeeded);
   const { completes } = target;
-  const commit = (): Promise<CommitResult> => commitRecord(context, target, record, basis);
+  const commit = (): Promise<CommitResult> => storeRecord(context, target, record, basis);
   if (completes === undefined) return commitObjectWithinQuota(context, target, record, commit);
   // Until the upload has ended its bytes count twice, so other writes must not be refused in between.
   return commitObjectWithinQuota(context, target, record, async () => {
@@ -111,7 +114,7 @@ export function commitOnce(
   });
 }
 
-async function commitRecord(
+async function storeRecord(
   context: ObjectContext,
   target: CommitTarget,
   record: ObjectRecord,
@@ -123,8 +126,7 @@ async function commitRecord(
   const condition = (): boolean => isUnchanged() && !countsRemovedNode(context, record.blobs);
   const versioning = appliedVersioning(context, target);
   if (versioning !== undefined && basis.asOf !== undefined) return { kind: 'raced' };
-  if (versioning !== undefined)
-    return commitVersion(context, target, { record, basis, versioning, condition });
+  if (versioning !== undefined) return addVersion(context, target, { record, basis, versioning, condition });
   const outcome = await metadata.objects.put(
     address,
     record,
@@ -145,7 +147,7 @@ interface NewVersion {
   readonly condition: ViewCondition;
 }
 
-async function commitVersion(
+async function addVersion(
   context: ObjectContext,
   target: CommitTarget,
   { record: proposed, basis, versioning, condition }: NewVersion,
@@ -222,7 +224,7 @@ async function removeVersion(
   address: ObjectAddress,
   record: ObjectRecord,
 ): Promise<void> {
-  await retryCommit<{ readonly kind: 'committed' | 'gone' }>(context, {}, async () => {
+  await retryWhileRaced<{ readonly kind: 'committed' | 'gone' }>(context, {}, async () => {
     const found = await lookUpVersion(context, address, versionName(record));
     // A later writer may have replaced the `null` version by now.
     if (found === undefined || found.record.versionId !== record.versionId) return { kind: 'gone' };

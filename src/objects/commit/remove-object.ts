@@ -8,17 +8,17 @@ import type { Versioned } from '../../metadata/records/commits.ts';
 import { bucketUnchanged } from './bucket-condition.ts';
 import { withCaller } from './commit-note.ts';
 import {
-  commitOnce,
-  decideCommit,
+  tryCommit,
+  checkPreconditions,
   runSerialized,
-  evaluateCommit,
+  checkPreconditionsOn,
   type CommitDecision,
 } from './commit-object.ts';
 import { evaluateWriteConditions, unconditional } from '../conditions.ts';
 import { addressOf, isLive, lookUpVersion } from '../read/find-record.ts';
 import { replicaOf, versioningOf, viewed } from './next-version.ts';
 import { markerRequest, removalVerdict, skippedEverywhere, type Removal } from '../removal.ts';
-import { retryCommit } from './retry-commit.ts';
+import { retryWhileRaced } from './retry-commit.ts';
 import { withdrawVersion } from './withdraw-version.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { EventNote } from '../../metadata/records/event-note.ts';
@@ -32,9 +32,9 @@ export async function removeObject(context: ObjectContext, request: RemoveReques
   const { versionId, conditions } = request;
   // Deletions of specific versions are independent of each other, so they are not serialized.
   if (versionId !== undefined)
-    return retryCommit(context, conditions, () => removeVersion(context, request, versionId));
+    return retryWhileRaced(context, conditions, () => removeVersion(context, request, versionId));
   return runSerialized(context, request, () =>
-    retryCommit(context, conditions, () =>
+    retryWhileRaced(context, conditions, () =>
       versioningOf(context, request.bucket) === undefined
         ? removeOnly(context, request)
         : markDeleted(context, request),
@@ -94,7 +94,7 @@ async function markDeleted(context: ObjectContext, request: RemoveRequest): Prom
         };
   const note = noteOf(request);
   const target = { condition: request.expiry?.isInForce, ...request, ...(note && { note }) };
-  const ending = await commitOnce(context, target, marker, decision);
+  const ending = await tryCommit(context, target, marker, decision);
   if (ending.kind !== 'committed') return ending;
   return { kind: 'removed', versionId: versionName(ending.record), deleteMarker: true };
 }
@@ -123,10 +123,10 @@ async function decideMarker(
   request: RemoveRequest,
 ): Promise<CommitDecision | { readonly kind: 'conflict' }> {
   const { conditions, expiry } = request;
-  if (expiry === undefined && unconditional(conditions)) return decideCommit(context, request);
+  if (expiry === undefined && unconditional(conditions)) return checkPreconditions(context, request);
   const current = await context.metadata.objects.get(addressOf(request));
   if (current === undefined)
-    return expiry === undefined ? evaluateCommit(conditions, current) : { kind: 'conflict' };
+    return expiry === undefined ? checkPreconditionsOn(conditions, current) : { kind: 'conflict' };
   const isKept = expiry !== undefined && (await verdictOn(context, request, current.record)) !== 'free';
   return isKept || isAnother(request, current) ? { kind: 'conflict' } : judgeFound(conditions, current);
 }
@@ -134,7 +134,7 @@ async function decideMarker(
 /** AWS: no condition holds for a delete marker. */
 function judgeFound(conditions: Conditions, found: Versioned<ObjectRecord>): CommitDecision {
   return isLive(found.record) || unconditional(conditions)
-    ? evaluateCommit(conditions, found)
+    ? checkPreconditionsOn(conditions, found)
     : { kind: 'refused', verdict: 'precondition-failed' };
 }
 

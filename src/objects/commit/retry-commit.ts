@@ -17,7 +17,7 @@ const RETRY_MAX_MS = 100;
  * Repeats a commit until its outcome is not `raced`. A conditional commit gets a few attempts, and an
  * unconditional one gets many, with increasing delays.
  */
-export async function retryCommit<T extends { readonly kind: string }>(
+export async function retryWhileRaced<T extends { readonly kind: string }>(
   context: ObjectContext,
   conditions: Conditions,
   attempt: () => Promise<T | { readonly kind: 'raced' }>,

@@ -8,7 +8,7 @@ import { propertiesOf } from '../object-properties.ts';
 import { afterChange, withoutFutureChanges } from '../later-changes.ts';
 import { revisedMarkerRequest } from '../removal.ts';
 import { withVersionId } from './null-version-id.ts';
-import { retryCommit } from './retry-commit.ts';
+import { retryWhileRaced } from './retry-commit.ts';
 import { assert } from '../../base/core/assert.ts';
 import { NULL_VERSION } from '../../base/core/ids.ts';
 import { REVISED, type EventNote } from '../../metadata/records/event-note.ts';
@@ -21,7 +21,7 @@ const LISTED_FIELDS = ['size', 'etag', 'modified', 'storageClass'] as const;
 
 export async function reviseObject(context: ObjectContext, request: ReviseRequest): Promise<ReviseOutcome> {
   await enforceVersioning(context.metadata, request.bucket);
-  return retryCommit<ReviseOutcome>(context, {}, async () => {
+  return retryWhileRaced<ReviseOutcome>(context, {}, async () => {
     const found = await findTarget(context, request);
     if ('kind' in found) return found;
     const base =

@@ -8,10 +8,15 @@
 
 import { createDigest } from '../../base/platform/digests.ts';
 import { journalMissing, missingShardsOf } from '../write/after-write.ts';
-import { commitOnce, decideCommit, evaluateCommit, type CommitDecision } from '../commit/commit-object.ts';
+import {
+  tryCommit,
+  checkPreconditions,
+  checkPreconditionsOn,
+  type CommitDecision,
+} from '../commit/commit-object.ts';
 import { addressOf, type FoundRecord } from '../read/find-record.ts';
 import { versioningOf } from '../commit/next-version.ts';
-import { retryCommit } from '../commit/retry-commit.ts';
+import { retryWhileRaced } from '../commit/retry-commit.ts';
 import { isOntoItself, requiredFingerprint } from '../commit/rewrite-source.ts';
 import { findSource, openSource, waitForLeases } from '../read/read-source.ts';
 import { versionName } from '../../metadata/subjects.ts';
@@ -45,7 +50,7 @@ export async function copyObject(
 ): Promise<CopyOutcome> {
   if (isPointless(context, request)) return { kind: 'pointless' };
   let computed: ComputedChecksums | undefined;
-  return retryCommit<CopyOutcome>(context, request.conditions, async () => {
+  return retryWhileRaced<CopyOutcome>(context, request.conditions, async () => {
     const source = await findSource(context, request.source);
     if ('kind' in source) return source;
     // A copy by reference would keep the KMS key of the source.
@@ -87,12 +92,12 @@ async function tryToCopy(
   source: FoundRecord,
   computed: ComputedChecksums | undefined,
 ): Promise<Attempt> {
-  const decision = await decide(context, request, source);
+  const decision = await checkTarget(context, request, source);
   if (decision.kind === 'refused') return { kind: decision.verdict };
   const record = copyOf(context, request, source.record, computed);
   const condition = (): boolean => isUnchanged(context, request, source);
   const target = { ...request, note: { kind: 'copied' }, condition, shardsNeeded: 'readable' } as const;
-  const ending = await commitOnce(context, target, record, decision);
+  const ending = await tryCommit(context, target, record, decision);
   if (ending.kind !== 'committed') return ending;
   journalMissing(context, request, record.blobs);
   const missingShards = missingShardsOf(record.blobs);
@@ -110,13 +115,13 @@ function isUnchanged({ metadata }: ObjectContext, request: CopyRequest, source: 
   return metadata.objects.isUnchanged(addressOf(request.source), source.revision, archivedAs);
 }
 
-async function decide(
+async function checkTarget(
   context: ObjectContext,
   request: CopyRequest,
   source: FoundRecord,
 ): Promise<CommitDecision> {
   const isCurrent = isOntoItself(request, request.source) && source.isCurrent;
-  return isCurrent ? evaluateCommit(request.conditions, source) : decideCommit(context, request);
+  return isCurrent ? checkPreconditionsOn(request.conditions, source) : checkPreconditions(context, request);
 }
 
 /** Copying an older version onto its own key restores that version, so it is not pointless. */

@@ -11,7 +11,7 @@ import type { ViewCondition } from '../../metadata/records/commits.ts';
 import { countsRemovedNode, withoutRemovedNodes } from '../commit/removed-nodes.ts';
 import { replaceRecord } from '../commit/revise-object.ts';
 import { keepsProtection, protectionError } from '../commit/rewrite-protection.ts';
-import { retryCommit } from '../commit/retry-commit.ts';
+import { retryWhileRaced } from '../commit/retry-commit.ts';
 import { isKeyRefusal, newKeyRecord, replacedKeyRecord, unlock, unlockObject } from '../customer-key.ts';
 import { lockVerdict } from '../object-lock.ts';
 import { addressOf, findRecord, type FoundRecord } from '../read/find-record.ts';
@@ -55,7 +55,7 @@ async function reencrypt(
   work: Work,
 ): Promise<ReencryptOutcome> {
   let rewritten: Rewritten | undefined;
-  const outcome = await retryCommit<ReencryptOutcome>(context, {}, async () => {
+  const outcome = await retryWhileRaced<ReencryptOutcome>(context, {}, async () => {
     const found = await findRecord(context, request);
     if ('kind' in found) return found;
     // An isolated leader refused this request's commit, but the next leader applied it.
@@ -63,7 +63,9 @@ async function reencrypt(
     const refusal = refusalOf(found.record, context.time);
     if (refusal !== undefined) return refusal;
     if (found.record.kms !== undefined)
-      return commit(context, request, found, { change: await underNextKey(context, request, found.record) });
+      return commitReencrypted(context, request, found, {
+        change: await underNextKey(context, request, found.record),
+      });
     if (rewritten === undefined) {
       rewritten = await rewrite(context, request, found, work);
       return { kind: 'raced' };
@@ -78,7 +80,7 @@ async function reencrypt(
       throw protectionError();
     }
     const condition = (): boolean => work.pending.isIntact() && !countsRemovedNode(context, change.blobs);
-    return commit(context, request, found, { change, condition });
+    return commitReencrypted(context, request, found, { change, condition });
   });
   if (rewritten === undefined) return outcome;
   const { blobs } = rewritten.change;
@@ -154,7 +156,7 @@ interface Change {
   readonly condition?: ViewCondition;
 }
 
-async function commit(
+async function commitReencrypted(
   context: ObjectContext,
   request: ReencryptRequest,
   found: FoundRecord,

@@ -18,14 +18,19 @@ import { nextTurn } from '../../base/platform/clock.ts';
 import type { Versioned } from '../../metadata/records/commits.ts';
 import { assembledObject } from './assembled-object.ts';
 import { journalMissing } from '../write/after-write.ts';
-import { commitOnce, evaluateCommit, UNCONDITIONAL, type CommitDecision } from '../commit/commit-object.ts';
+import {
+  tryCommit,
+  checkPreconditionsOn,
+  UNCONDITIONAL,
+  type CommitDecision,
+} from '../commit/commit-object.ts';
 import { unconditional } from '../conditions.ts';
 import { isKeyRefusal, unlockObject, type KeyRefusal } from '../customer-key.ts';
 import { addressOf, findRecord } from '../read/find-record.ts';
 import { openRange } from '../read/open-range.ts';
 import { checksumOfParts, sameChecksum, type ChecksumPlan } from './part-checksums.ts';
 import { replicaOf, retained, versioningOf } from '../commit/next-version.ts';
-import { retryCommit } from '../commit/retry-commit.ts';
+import { retryWhileRaced } from '../commit/retry-commit.ts';
 import { fingerprintOf } from '../commit/rewrite-source.ts';
 import { uploadAddressOf } from './upload-part.ts';
 import { versionName } from '../../metadata/subjects.ts';
@@ -46,7 +51,7 @@ export async function completeUpload(
   request: CompleteUploadRequest,
 ): Promise<CompleteUploadOutcome> {
   const hashed = request.fullMd5 && (await hashParts(context, request, request.fullMd5.signal));
-  return retryCommit<CompleteUploadOutcome>(context, request.conditions, () =>
+  return retryWhileRaced<CompleteUploadOutcome>(context, request.conditions, () =>
     tryToComplete(context, { hashed, ...request }),
   );
 }
@@ -100,7 +105,7 @@ async function tryToComplete(context: ObjectContext, request: Completion): Promi
   const numbers = new Set(request.parts.map(({ number }) => number));
   // An empty list means all parts.
   const chosen = uploaded.parts.filter(({ record }) => numbers.size === 0 || numbers.has(record.number));
-  const decision = decide(context, request, current, chosen);
+  const decision = checkCompletion(context, request, current, chosen);
   if (decision.kind === 'source-changed') return decision;
   if (decision.kind === 'refused') return { kind: decision.verdict };
   const condition = (): boolean => uploads.isUnchanged(address, chosen);
@@ -109,14 +114,14 @@ async function tryToComplete(context: ObjectContext, request: Completion): Promi
     end: () => uploads.remove(address, { revision: upload.revision }),
   };
   const target = { ...request, condition, completes };
-  const ending = await commitOnce(context, target, assembled, decision);
+  const ending = await tryCommit(context, target, assembled, decision);
   if (ending.kind !== 'committed') return ending;
   journalMissing(context, request, assembled.blobs);
   return { kind: 'completed', record: ending.record };
 }
 
 /** A new version expects the record that was read, or two concurrent completions would each add one. */
-function decide(
+function checkCompletion(
   context: ObjectContext,
   { bucket, conditions, replica }: CompleteUploadRequest,
   current: Versioned<ObjectRecord> | undefined,
@@ -126,7 +131,7 @@ function decide(
   const sources = replica === undefined ? chosen.flatMap(({ record }) => record.rewrites ?? []) : [];
   const replacesAny = unconditional(conditions) && versioningOf(context, bucket) === undefined;
   if (replacesAny && sources.length === 0) return UNCONDITIONAL;
-  const decision = evaluateCommit(conditions, current);
+  const decision = checkPreconditionsOn(conditions, current);
   if (decision.kind === 'refused' || sources.length === 0) return decision;
   const fingerprint = current && fingerprintOf(current.record);
   return sources.every((source) => source === fingerprint) ? decision : { kind: 'source-changed' };

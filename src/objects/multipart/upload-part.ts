@@ -77,7 +77,7 @@ function storePart(context: ObjectContext, work: PartToStore): Promise<StoredPar
   return withRoomForPart<StoredPart>(context, work.request, work.body.lengthBytes, (withinQuota) =>
     withPendingWrite(context.metadata, async (pending) => {
       const stored = await store(context, work, pending);
-      return withinQuota(() => commit(context, work, stored, pending)).catch((error: unknown) => {
+      return withinQuota(() => commitPart(context, work, stored, pending)).catch((error: unknown) => {
         if (isQuotaRefusal(error)) dropBlobs(context, stored.record.blobs);
         throw error;
       });
@@ -115,7 +115,7 @@ function store(
   });
 }
 
-async function commit(
+async function commitPart(
   context: ObjectContext,
   { request, upload }: PartToStore,
   stored: StoredBody<PartRecord>,

@@ -17,7 +17,7 @@ import {
   type Reservation,
 } from '../../base/core/body-admission.ts';
 import { present } from '../../base/core/assert.ts';
-import { HeldBytes } from '../../base/core/held-bytes.ts';
+import { CollectedBytes } from '../../base/core/collected-bytes.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { BodyBytes, ByteRange, OutgoingBody } from '../../base/core/body.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
@@ -147,7 +147,7 @@ interface Source {
 }
 
 interface Loan {
-  window: HeldBytes | undefined;
+  window: CollectedBytes | undefined;
   /** The rest of the window in reverse order, as pieces of at most a cell. */
   unread: Uint8Array[];
   /** Releases the reservation, which covers the last window until the reader has finished with it. */
@@ -167,7 +167,7 @@ class Download implements OutgoingBody {
   #source: Source | undefined;
   #position: number;
   /** The last two, which the reader may still be sending. */
-  #windows: readonly HeldBytes[] = [];
+  #windows: readonly CollectedBytes[] = [];
   /** Set if the reader of `bytes` borrows them. It then gets the parts of one window after another. */
   #loan: Loan | undefined;
   #isReading = false;
@@ -215,7 +215,7 @@ class Download implements OutgoingBody {
     };
   };
 
-  readonly take = async (limitBytes: number): Promise<HeldBytes> => {
+  readonly take = async (limitBytes: number): Promise<CollectedBytes> => {
     this.#isReading = true;
     const startedMs = this.#clock.monotonicMs();
     try {
@@ -237,7 +237,7 @@ class Download implements OutgoingBody {
     }
   };
 
-  async #takeFromSource(limitBytes: number): Promise<HeldBytes> {
+  async #takeFromSource(limitBytes: number): Promise<CollectedBytes> {
     if (this.#isClosed) throw new PredastoreError('cancelled', 'the download was closed');
     const source = (this.#source ??= this.#open(false));
     const window = await (await source.body).take(limitBytes);
@@ -354,7 +354,7 @@ class Download implements OutgoingBody {
     const closing = this.#source?.body.then(({ bytes }) => bytes[Symbol.asyncIterator]().return?.());
     if (closing !== undefined) settled(closing, 'these shards are no longer read');
     this.#source = undefined;
-    reservation.shrink(sendWindowsBytes(this.lengthBytes, HeldBytes.memoryOf(this.#windows)));
+    reservation.shrink(sendWindowsBytes(this.lengthBytes, CollectedBytes.memoryOf(this.#windows)));
   }
 
   #close(): void {

@@ -32,10 +32,10 @@ export async function findSource(
  * none can.
  */
 export function waitForLeases(
-  { holds }: ObjectContext,
+  { delays }: ObjectContext,
   { bucket, key }: CopySource,
 ): Promise<void> | undefined {
-  return holds?.wait({ bucket: bucket.name, keys: [key] });
+  return delays?.wait({ bucket: bucket.name, keys: [key] });
 }
 
 export interface OpenSource {

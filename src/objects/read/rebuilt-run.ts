@@ -4,7 +4,7 @@
 import { present } from '../../base/core/assert.ts';
 import type { ByteRange } from '../../base/core/body.ts';
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
-import type { HeldBytes } from '../../base/core/held-bytes.ts';
+import type { CollectedBytes } from '../../base/core/collected-bytes.ts';
 import type { NativeCore } from '../../base/native/addon.ts';
 import { inBulk } from '../../base/platform/bulk-work.ts';
 import type { ErasureCode } from '../../storage/shards/erasure/reed-solomon.ts';
@@ -29,7 +29,7 @@ export function* rebuiltRun(
 ): Generator<Uint8Array[] | ShardSource | Promise<unknown>, void> {
   const { k, m, cellBytes } = shape;
   const pitch = stripes * cellBytes;
-  const shards = Array.from<HeldBytes | undefined>({ length: k + m });
+  const shards = Array.from<CollectedBytes | undefined>({ length: k + m });
   for (const source of sources) shards[source.index] = yield* source.hold(pitch);
   const wanted = shards.slice(0, k).flatMap((held, index) => (held === undefined ? [index] : []));
   const rebuilt = bodyBuffers.take(wanted.length * pitch);

@@ -2,7 +2,7 @@
 
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { PredastoreError, wrapError } from '../../base/core/errors.ts';
-import { HeldBytes, PINNED_BYTES_MAX } from '../../base/core/held-bytes.ts';
+import { CollectedBytes, PINNED_BYTES_MAX } from '../../base/core/collected-bytes.ts';
 import { settled } from '../../base/platform/task.ts';
 import type { ShardDownload } from '../../storage/shards/shard-client.ts';
 import type { ShardWait } from './shard-wait.ts';
@@ -56,8 +56,8 @@ export class ShardSource {
   }
 
   /** Like `exactly`, without a copy. The bytes stay valid until the caller releases them. */
-  *hold(lengthBytes: number): Generator<ShardSource, HeldBytes> {
-    const held = new HeldBytes(lengthBytes, PINNED_BYTES_MAX);
+  *hold(lengthBytes: number): Generator<ShardSource, CollectedBytes> {
+    const held = new CollectedBytes(lengthBytes, PINNED_BYTES_MAX);
     while (held.length < lengthBytes) {
       if (this.isDry) yield this;
       held.add(this.some(lengthBytes - held.length));

@@ -9,8 +9,8 @@
 //     (buckets/stored-buckets.ts).
 
 import { assert } from '../../base/core/assert.ts';
-import { commitOnce } from '../commit/commit-object.ts';
-import { retryCommit } from '../commit/retry-commit.ts';
+import { tryCommit } from '../commit/commit-object.ts';
+import { retryWhileRaced } from '../commit/retry-commit.ts';
 import type { ObjectContext } from '../object-context.ts';
 import { addressOf } from '../read/find-record.ts';
 import { journalMissing } from '../write/after-write.ts';
@@ -25,7 +25,7 @@ export async function forkKey(context: ObjectContext, request: ForkKeyRequest): 
     const viewed = metadata.viewedBucket(bucket.name)?.record;
     return viewed?.id === bucket.id && viewed.fork?.state === 'copying';
   };
-  const outcome = await retryCommit<ForkKeyOutcome>(context, {}, async () => {
+  const outcome = await retryWhileRaced<ForkKeyOutcome>(context, {}, async () => {
     const [source, current] = await Promise.all([
       metadata.snapshots.object(address),
       metadata.objects.get(addressOf(request)),
@@ -39,7 +39,7 @@ export async function forkKey(context: ObjectContext, request: ForkKeyRequest): 
     const record = sharedRecord(source.record, { nowMs: clock.nowMs(), requestId });
     const condition = (): boolean => isCopying() && metadata.snapshots.isUnchanged(address, source.revision);
     const target = { bucket, key, requestId, conditions: {}, note: { kind: 'copied' }, condition } as const;
-    const ending = await commitOnce(context, { ...target, shardsNeeded: 'none' }, record, {
+    const ending = await tryCommit(context, { ...target, shardsNeeded: 'none' }, record, {
       kind: 'go',
       expected: 'absent',
     });

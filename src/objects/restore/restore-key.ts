@@ -14,10 +14,10 @@ import type { Versioned, ViewCondition } from '../../metadata/records/commits.ts
 import type { SnapshotAddress } from '../../metadata/snapshots/snapshot-table.ts';
 import { bucketUnchanged } from '../commit/bucket-condition.ts';
 import { withCaller } from '../commit/commit-note.ts';
-import { commitOnce, type CommitBasis, type CommitResult } from '../commit/commit-object.ts';
+import { tryCommit, type CommitBasis, type CommitResult } from '../commit/commit-object.ts';
 import { versioningOf } from '../commit/next-version.ts';
 import { deleteMarker } from '../commit/remove-object.ts';
-import { retryCommit } from '../commit/retry-commit.ts';
+import { retryWhileRaced } from '../commit/retry-commit.ts';
 import type { ObjectContext } from '../object-context.ts';
 import { addressOf, isLive } from '../read/find-record.ts';
 import { journalMissing } from '../write/after-write.ts';
@@ -27,7 +27,7 @@ import { haveSameContent, sharedRecord } from './shared-record.ts';
 type Attempt = RestoreKeyOutcome | { readonly kind: 'raced' };
 
 export function restoreKey(context: ObjectContext, request: RestoreKeyRequest): Promise<RestoreKeyOutcome> {
-  return retryCommit<RestoreKeyOutcome>(context, {}, async () => {
+  return retryWhileRaced<RestoreKeyOutcome>(context, {}, async () => {
     const { snapshots, objects } = context.metadata;
     const [source, current] = await Promise.all([
       snapshots.object(sourceAddressOf(request)),
@@ -91,7 +91,7 @@ async function write(
   room.require('object');
   if (request.dryRun) return restored;
   const condition = (): boolean => snapshots.isUnchanged(sourceAddressOf(request), source.revision);
-  const ending = await commit(context, request, record, { current, condition });
+  const ending = await commitRestored(context, request, record, { current, condition });
   if (ending.kind !== 'committed') return ending;
   journalMissing(context, request, record.blobs);
   return restored;
@@ -107,7 +107,7 @@ async function remove(
   const { metadata } = context;
   const { bucket, requestId } = request;
   if (versioningOf(context, bucket) !== undefined) {
-    const ending = await commit(context, request, deleteMarker(context, requestId), { current });
+    const ending = await commitRestored(context, request, deleteMarker(context, requestId), { current });
     return ending.kind === 'committed' ? { kind: 'removed' } : ending;
   }
   const expectation = { expected: basisOf(current).expected, condition: bucketUnchanged(metadata, bucket) };
@@ -116,7 +116,7 @@ async function remove(
   return { kind: outcome.kind === 'committed' ? 'removed' : 'raced' };
 }
 
-function commit(
+function commitRestored(
   context: ObjectContext,
   { bucket, key, requestId, caller }: RestoreKeyRequest,
   record: ObjectRecord,
@@ -127,7 +127,7 @@ function commit(
 ): Promise<CommitResult> {
   const note = isLive(record) ? ({ kind: 'copied' } as const) : undefined;
   const target = { bucket, key, requestId, conditions: {}, note, condition, keepsNullVersion: true } as const;
-  return commitOnce(context, { ...target, caller, shardsNeeded: 'none' }, record, basisOf(current));
+  return tryCommit(context, { ...target, caller, shardsNeeded: 'none' }, record, basisOf(current));
 }
 
 function basisOf(current: Versioned<ObjectRecord> | undefined): CommitBasis {

@@ -11,10 +11,10 @@ import { assert } from '../../base/core/assert.ts';
 import { ContentionError, PredastoreError } from '../../base/core/errors.ts';
 import { dropBlobs, journalMissing, missingShardsOf } from './after-write.ts';
 import {
-  commitOnce,
-  decideCommit,
+  tryCommit,
+  checkPreconditions,
   runSerialized,
-  evaluateCommit,
+  checkPreconditionsOn,
   UNCONDITIONAL,
   type CommitBasis,
   type CommitDecision,
@@ -34,7 +34,7 @@ import {
 } from '../commit/next-version.ts';
 import { addressOf } from '../read/find-record.ts';
 import { openRange } from '../read/open-range.ts';
-import { retryCommit } from '../commit/retry-commit.ts';
+import { retryWhileRaced } from '../commit/retry-commit.ts';
 import { isQuotaRefusal, withRoomForObject } from '../commit/within-quota.ts';
 import { keepsProtection, protectionError } from '../commit/rewrite-protection.ts';
 import { fingerprintOf } from '../commit/rewrite-source.ts';
@@ -57,7 +57,9 @@ export async function putObject(
   body: IncomingBody,
   signal: AbortSignal,
 ): Promise<PutOutcome> {
-  const before = unconditional(request.conditions) ? UNCONDITIONAL : await decideCommit(context, request);
+  const before = unconditional(request.conditions)
+    ? UNCONDITIONAL
+    : await checkPreconditions(context, request);
   if (before.kind === 'refused') return { kind: before.verdict };
   const { customerKey } = request;
   const keyRecord = customerKey && newKeyRecord(context.random, customerKey);
@@ -230,7 +232,7 @@ async function commit(
     if (!mayBeStored) dropBlobs(context, record.blobs);
   };
   const outcome = await runSerialized(context, request, () =>
-    retryCommit(context, request.conditions, async () => {
+    retryWhileRaced(context, request.conditions, async () => {
       const decision = await decide(context, request, record, isFirstTry ? first : undefined).catch(
         (error: unknown) => {
           dropUnlessStored();
@@ -246,7 +248,7 @@ async function commit(
         throw errorIfVersioned();
       }
       if (isOutdated()) return { kind: 'versioning-changed', dropShards: dropUnlessStored } as const;
-      const ending = await commitOnce(context, target, record, decision).catch((error: unknown) => {
+      const ending = await tryCommit(context, target, record, decision).catch((error: unknown) => {
         if (isQuotaRefusal(error)) dropUnlessStored();
         throw error;
       });
@@ -270,11 +272,11 @@ async function decide(
 ): Promise<CommitDecision> {
   const { confirm, conditions, rewrites, onlyOver } = request;
   if (rewrites !== undefined || onlyOver !== undefined) return decideRewrite(context, request, record);
-  if (confirm === undefined) return first ?? decideCommit(context, request);
+  if (confirm === undefined) return first ?? checkPreconditions(context, request);
   // A new version needs the current one. Reading it first also passes the barrier that `confirm` needs.
   let decision: CommitDecision = UNCONDITIONAL;
   if (versioningOf(context, request.bucket) !== undefined || !unconditional(conditions))
-    decision = evaluateCommit(conditions, await context.metadata.objects.get(addressOf(request)));
+    decision = checkPreconditionsOn(conditions, await context.metadata.objects.get(addressOf(request)));
   const mayDefer = first !== undefined && decision.kind === 'go' && decision.expected === 'any';
   const asOf = await confirm(mayDefer);
   return decision.kind === 'go' ? { asOf, ...decision } : decision;
@@ -295,7 +297,7 @@ async function decideRewrite(
       current !== undefined && haveSameOrigins(current.record.blobs, copied) ? current.record.blobs : copied;
     if (!keepsProtection(context, { replaced, storageClass, blobs })) throw protectionError();
   }
-  return evaluateCommit(request.conditions, current);
+  return checkPreconditionsOn(request.conditions, current);
 }
 
 /**

@@ -1,7 +1,7 @@
 // Defines the typed form of an operation handler, its adapter to the untyped handlers of bus/, and the
 // dependencies that handlers receive (`ServiceParts`).
 
-import type { ChangeHolds } from '../../metadata/leases/change-holds.ts';
+import type { ChangeDelays } from '../../metadata/leases/change-delays.ts';
 import type { LeasedRecords } from '../../metadata/leases/leased-records.ts';
 import type { OperationCall, OperationHandler, OperationReply } from '../../net/bus/rpc/operation.ts';
 import type { ObjectOwnership } from '../../contracts/bucket-settings.ts';
@@ -70,7 +70,7 @@ export interface ServiceParts {
   /** Reads of write-once keys without a barrier, and the waits that they need. */
   readonly leases: {
     readonly records: Pick<LeasedRecords, 'find'>;
-    readonly holds: Pick<ChangeHolds, 'isHolding' | 'wait' | 'noted'>;
+    readonly delays: Pick<ChangeDelays, 'isDelaying' | 'wait' | 'noted'>;
   };
   readonly changeFeed: Pick<ChangeFeed, 'poll' | 'positionOf'>;
   readonly writeTokens: Pick<WriteTokens, 'issue' | 'run' | 'cancel'>;

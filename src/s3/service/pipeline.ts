@@ -15,7 +15,7 @@ import {
 import { type RevocationRoom, withRevocationRoom } from './access/revocation-room.ts';
 import { requireValidSessions } from './access/session-guard.ts';
 import { withoutCannedAcls } from './acl/ignored-acls.ts';
-import { withHeldReplies } from './fast-reads/held-replies.ts';
+import { withDelayedReplies } from './fast-reads/delayed-replies.ts';
 import type { OperationTable, ServiceParts } from './handler.ts';
 import { withIdempotency, type IdempotencyStores } from './idempotency/idempotent.ts';
 import { logDelivery } from './logging/delivery.ts';
@@ -61,12 +61,12 @@ export function requestPipeline(parts: ServiceParts, own: PipelineParts): readon
     ['canned ACL', (table) => withoutCannedAcls(parts, table)],
     // Before the barrier, so that a read that is repeated on a newer view counts once.
     ['rate limit', (table) => parts.rateLimits.limiting(table)],
-    // Refuses anonymous callers. This reads no metadata, so it needs neither a barrier nor a hold.
+    // Refuses anonymous callers. This reads no metadata, so it needs neither a barrier nor a delay.
     ['account', (table) => requireCallers(parts, table)],
     // Before every stage that uses a key. After the limits, because it passes a barrier of its own.
     ['MinIO key', (table) => withMinioKeys(parts, table)],
     // Encloses everything else that reads metadata, because a refusal can reveal a change too.
-    ['held reply', (table) => withHeldReplies(parts, table)],
+    ['delayed reply', (table) => withDelayedReplies(parts, table)],
     // The read barrier. Everything below decides on metadata that is at least as new as the request.
     ['current view', (table) => withCurrentView(parts, table)],
     // Refuses a session that has ended, before it can learn anything about a bucket.

@@ -55,7 +55,7 @@ const POLLS_PER_NODE_MAX = 8_000;
 const POLLS_PER_ACCOUNT_MAX = 2_000;
 
 export interface ChangeFeedParts extends Pick<Runtime, 'clock' | 'metrics'> {
-  readonly metadata: Pick<MetadataPlane, 'messages' | 'history' | 'buckets' | 'accessKeys'>;
+  readonly metadata: Pick<MetadataPlane, 'messages' | 'completeness' | 'buckets' | 'accessKeys'>;
   readonly tokens: PositionTokens;
   /** Default: RECENT_BYTES_MAX. */
   readonly recentBytesMax?: number;
@@ -112,7 +112,7 @@ export class ChangeFeed {
   async poll(poll: Poll): Promise<ChangePage> {
     const { metadata, tokens, clock } = this.#parts;
     if (this.#isStopped) throw new PredastoreError('store-closed', 'the node is shutting down');
-    const problem = metadata.history.problem();
+    const problem = metadata.completeness.problem();
     if (problem !== undefined) throw new S3Error('ServiceUnavailable', problem);
     metadata.messages.requireUsable();
     const scope = { stream: metadata.messages.stream, bucket: poll.bucket };
@@ -197,9 +197,9 @@ export class ChangeFeed {
   }
 
   #requireCompleteAfter({ sequence }: StreamPoint): void {
-    const { messages, history } = this.#parts.metadata;
+    const { messages, completeness } = this.#parts.metadata;
     messages.requireUsable();
-    if (sequence + 1 < (history.completeFrom() ?? Infinity)) throw positionExpired(TOO_OLD);
+    if (sequence + 1 < (completeness.completeFrom() ?? Infinity)) throw positionExpired(TOO_OLD);
   }
 
   /** `seen` may be far ahead of the poll's position, so a quiet prefix never has to read from the stream. */

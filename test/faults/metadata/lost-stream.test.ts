@@ -220,7 +220,7 @@ describe('a stream that was lost as a whole', () => {
       subjects_filter: '>',
     });
     expect(Object.keys(state.subjects!).filter((subject) => !subject.startsWith('$KV.s3._'))).toEqual([]);
-    expect(restored.plane.history.completeFrom()).toBe(config.first_seq);
+    expect(restored.plane.completeness.completeFrom()).toBe(config.first_seq);
     // Everything works again, at once and after another start.
     await restored.plane.objects.put(
       { bucketId: 'b', key: 'later' },

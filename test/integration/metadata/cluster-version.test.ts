@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { Kvm } from '@nats-io/kv';
-import { clusterVersionOf, withClusterVersion } from '../../../src/net/bus/jetstream/history-limits.ts';
+import { clusterVersionOf, withClusterVersion } from '../../../src/net/bus/jetstream/subject-limits.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
 import { decodeVersion } from '../../../src/metadata/records/record-codec.ts';
 import { METADATA_STREAM, VERSION_SUBJECT } from '../../../src/metadata/subjects.ts';
@@ -104,7 +104,7 @@ test('finalizing tells the listeners, can be repeated, and survives a restore', 
   const again = await restored(opened);
   expect(again.plane.members.finalizedMs).toBe(finalizedMs);
   expect([again.plane.members.clusterVersion, await isRefusedByEarlierRelease(again)]).toEqual([6, true]);
-  expect(again.plane.history.completeFrom()).toBeDefined();
+  expect(again.plane.completeness.completeFrom()).toBeDefined();
 });
 
 test.each([

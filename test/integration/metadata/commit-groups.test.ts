@@ -3,7 +3,7 @@
 
 import { setTimeout } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
-import { METADATA_HISTORY, METADATA_REQUEST_TIMEOUT_MS } from '../../../src/base/core/limits.ts';
+import { METADATA_SUBJECT_LIMIT, METADATA_REQUEST_TIMEOUT_MS } from '../../../src/base/core/limits.ts';
 import { CommitQueue } from '../../../src/metadata/log/commit-queue.ts';
 import { Guards } from '../../../src/metadata/log/guards.ts';
 import { ViewFeed } from '../../../src/metadata/log/view-feed.ts';
@@ -221,7 +221,7 @@ describe.each([
   });
 
   test('a refused deletion is not repeated if the view may have skipped it', async () => {
-    const skipped = { messageId: '', own: [], others: METADATA_HISTORY, gaps: 1, end: () => undefined };
+    const skipped = { messageId: '', own: [], others: METADATA_SUBJECT_LIMIT, gaps: 1, end: () => undefined };
     batches.mockImplementationOnce(async function (...request) {
       await appendBatch.apply(this, request);
       await other.objects.put(addresses[0], someObject(), 'any');

@@ -11,7 +11,7 @@ import { decodeVersion } from '../../../src/metadata/records/record-codec.ts';
 import { answerPeers } from '../../../src/metadata/recovery/peer-views.ts';
 import { RECOVERY } from '../../../src/metadata/recovery/provisional-recovery.ts';
 import { METADATA_STREAM, VERSION_SUBJECT } from '../../../src/metadata/subjects.ts';
-import { clusterVersionOf } from '../../../src/net/bus/jetstream/history-limits.ts';
+import { clusterVersionOf } from '../../../src/net/bus/jetstream/subject-limits.ts';
 import { singleHeader } from '../../../src/net/bus/rpc/envelope.ts';
 import { migrate } from '../../../src/node/migrations/migrations.ts';
 import { MaintenanceState } from '../../../src/objects/maintenance/maintenance-state.ts';

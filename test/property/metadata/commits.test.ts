@@ -11,7 +11,7 @@ import type {
   OutgoingMessage,
 } from '../../../src/net/bus/jetstream/stream-client.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
-import { METADATA_HISTORY } from '../../../src/base/core/limits.ts';
+import { METADATA_SUBJECT_LIMIT } from '../../../src/base/core/limits.ts';
 import { MetadataLog } from '../../../src/metadata/log/metadata-log.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../src/base/platform/metrics.ts';
@@ -85,7 +85,7 @@ class ModelStream {
     return this.stored.filter(
       ({ subject, sequence }) =>
         this.stored.filter((entry) => entry.subject === subject && entry.sequence > sequence).length <
-        METADATA_HISTORY,
+        METADATA_SUBJECT_LIMIT,
     );
   }
 
@@ -166,7 +166,7 @@ class ModelStream {
 
   #history(subject: string): readonly (Entry & { sequence: number })[] {
     this.disturb();
-    return this.stored.filter((entry) => entry.subject === subject).slice(-METADATA_HISTORY);
+    return this.stored.filter((entry) => entry.subject === subject).slice(-METADATA_SUBJECT_LIMIT);
   }
 
   #told(entry: (Entry & { sequence: number }) | undefined): Promise<LastOutcome> {
@@ -177,7 +177,7 @@ class ModelStream {
   }
 }
 
-async function commitOnce(chance: SeededChance, stream: ModelStream): Promise<CommitOutcome | 'unknown'> {
+async function tryCommit(chance: SeededChance, stream: ModelStream): Promise<CommitOutcome | 'unknown'> {
   const clock = new TestClock();
   // Time passes only in sleeps, which end at once.
   clock.sleep = async (delayMs) => clock.skip(Math.max(1, delayMs));
@@ -239,7 +239,7 @@ test('a committed write is stored permanently and once; a conflicting write is n
       const stream = new ModelStream(chance.fork('stream'));
       for (let before = chance.integer(0, 12); before > 0; before -= 1) stream.write(chance.pick(SUBJECTS));
       stream.settle();
-      const outcome = await commitOnce(chance.fork('commit'), stream);
+      const outcome = await tryCommit(chance.fork('commit'), stream);
       if (chance.chance(0.5)) stream.disturb();
       stream.settle();
       const ours = stream.stored.filter(({ payload }) => Buffer.from(payload).toString() === 'ours');

@@ -93,7 +93,7 @@ class World {
       lastSequence: this.history.length,
       messages: this.kept.length,
     }),
-    limitHistory: async () => undefined,
+    limitSubjects: async () => undefined,
     truncate: async (_stream, sequence) => {
       await this.pause();
       this.first = Math.max(this.first, sequence + 1);

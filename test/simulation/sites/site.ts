@@ -41,7 +41,7 @@ export class Site {
   /** Whether a verification also sends replicas to their origin. */
   isRefill = false;
   /** Stands for the waits for read leases. */
-  holds = { wait: () => undefined };
+  delays = { wait: () => undefined };
   #clock;
   #random;
   #bench;
@@ -154,7 +154,7 @@ export class Site {
         isLossCheck: () => false,
         objects,
         metadata,
-        holds: this.holds,
+        delays: this.delays,
         site,
         isDefault: true,
         bucketOf: () => this.bucket,

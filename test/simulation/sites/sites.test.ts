@@ -50,7 +50,8 @@ test('a version is not sent while a node may serve its predecessor under a read 
   await world.replicate();
   let expire;
   const expired = new Promise((resolve) => (expire = resolve));
-  A.holds.wait = ({ bucket, keys }) => (bucket === A.bucket.name && keys.includes('k') ? expired : undefined);
+  A.delays.wait = ({ bucket, keys }) =>
+    bucket === A.bucket.name && keys.includes('k') ? expired : undefined;
   await put(A, 'new');
   await A.scan();
   await world.run(world.clock.sleep(MINUTE_MS));

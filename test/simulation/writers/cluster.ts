@@ -139,7 +139,7 @@ export class Cluster {
       replicationClaims: new ReplicationClaims(),
       time: timeOf(clock),
       erasureCode: createErasureCode,
-      holds: metadata.leases.holds,
+      delays: metadata.leases.delays,
       pins: metadata.pins,
       kmsSecrets: { secretOf: () => SECRET },
     };

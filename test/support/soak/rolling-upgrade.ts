@@ -8,7 +8,7 @@ import { parseArgs } from 'node:util';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { CLUSTER_VERSION, MINIMUM_VERSION } from '../../../src/contracts/cluster-version.ts';
 import { METADATA_STREAM, VERSION_SUBJECT } from '../../../src/metadata/subjects.ts';
-import { withClusterVersion } from '../../../src/net/bus/jetstream/history-limits.ts';
+import { withClusterVersion } from '../../../src/net/bus/jetstream/subject-limits.ts';
 import { nodeBusOf, TEST_CREDENTIALS } from '../cluster.ts';
 import { md5 } from '../faults/bodies.ts';
 import { CallLog, pause, textOf } from '../faults/call-log.ts';

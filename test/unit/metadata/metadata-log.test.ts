@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
-import { METADATA_HISTORY, METADATA_RETRY_TIMEOUT_MS } from '../../../src/base/core/limits.ts';
+import { METADATA_SUBJECT_LIMIT, METADATA_RETRY_TIMEOUT_MS } from '../../../src/base/core/limits.ts';
 import { MetadataLog } from '../../../src/metadata/log/metadata-log.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../src/base/platform/metrics.ts';
@@ -336,7 +336,7 @@ describe('a commit that was refused', () => {
   test('is an error, not a conflict, if it may be among the messages that the view missed', async () => {
     const stream = new ScriptedStream([
       (_, there) => {
-        for (let sequence = 7; sequence < 7 + METADATA_HISTORY; sequence += 1) there.store(sequence);
+        for (let sequence = 7; sequence < 7 + METADATA_SUBJECT_LIMIT; sequence += 1) there.store(sequence);
         return REFUSED;
       },
     ]);

@@ -14,7 +14,7 @@ import { objectTable } from '../../../src/metadata/tables/object-table.ts';
 import { DecodedTables } from '../../../src/metadata/view/decoded-tables.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../src/base/platform/metrics.ts';
-import { withHeldReplies } from '../../../src/s3/service/fast-reads/held-replies.ts';
+import { withDelayedReplies } from '../../../src/s3/service/fast-reads/delayed-replies.ts';
 import { leasedRecordOf, leasing } from '../../../src/s3/service/fast-reads/leased-reads.ts';
 import { TestClock } from '../../support/test-clock.ts';
 import { someBlob, someObject } from '../../support/sample-records.ts';
@@ -23,11 +23,11 @@ import { REVOCATIONS, ROLES } from '../../../src/metadata/records/kinds.ts';
 
 const LEASE_MS = 100;
 /** The lease, its margin, and the rounding of timers. */
-const HOLD_MS = 111;
+const DELAY_MS = 111;
 const OBJECT = someObject();
 const ignore = () => undefined;
 
-let clock, feed, view, log, holds, records, cluster, barrier, isViewSound, connection, parts;
+let clock, feed, view, log, delays, records, cluster, barrier, isViewSound, connection, parts;
 
 function bucketOf(name, leaseMs = 0) {
   const settings =
@@ -51,7 +51,7 @@ const object = (key, record, name = 'disks') => [
 
 const STARTED = '2026-01-02T03:04:05.678Z';
 const RESTARTED = '2026-01-02T04:00:00.000Z';
-/** The longest possible hold. */
+/** The longest possible delay. */
 const SETTLE_MS = 2_201;
 const member = (id, startedAt = STARTED) => [
   subjects.nodeSubject(id),
@@ -82,13 +82,13 @@ function deliver(changes, { skipped = 0, isSafe = true } = {}) {
   const applied = messages.at(-1).sequence;
   const batch = { messages, applied, safe: isSafe ? applied : feed.start.safe };
   view.decoded.anticipate(batch);
-  holds.noteBatch(batch);
+  delays.noteBatch(batch);
   void feed.apply(batch);
   return applied;
 }
 
-const isHeld = (revealed) => holds.wait(revealed) !== undefined;
-const isKeyHeld = (key, name = 'disks') => isHeld({ bucket: name, keys: [key] });
+const isDelayed = (revealed) => delays.wait(revealed) !== undefined;
+const isKeyDelayed = (key, name = 'disks') => isDelayed({ bucket: name, keys: [key] });
 
 beforeEach(async () => {
   clock = new TestClock();
@@ -105,11 +105,11 @@ beforeEach(async () => {
     members: { ownStartedAt: () => STARTED, onChange: ignore },
     isViewSound: () => isViewSound,
   };
-  ({ holds, records, cluster } = openLeases(parts));
+  ({ delays, records, cluster } = openLeases(parts));
   deliver([member(1), member(2), member(3)]);
   deliver([bucket('disks', LEASE_MS), bucket('plain')]);
   deliver([object('chunks/1', OBJECT), object('state', OBJECT), object('chunks/1', OBJECT, 'plain')]);
-  await clock.advance(HOLD_MS);
+  await clock.advance(DELAY_MS);
 });
 
 describe('a read', () => {
@@ -175,7 +175,7 @@ describe('a read', () => {
   });
 });
 
-describe('a hold', () => {
+describe('a delay', () => {
   test.each([
     ['a deletion', undefined],
     ['an overwrite', someObject()],
@@ -183,10 +183,13 @@ describe('a hold', () => {
   ])('follows %s, covers only its key and listings of it, and outlasts the lease', async (_, record) => {
     deliver([object('chunks/1', record)]);
     await clock.advance(LEASE_MS + 9);
-    expect([isKeyHeld('chunks/1'), isHeld({ bucket: 'disks', prefix: 'chunks/' })]).toEqual([true, true]);
-    expect([isKeyHeld('chunks/2'), isHeld({ bucket: 'disks', prefix: 'st' })]).toEqual([false, false]);
+    expect([isKeyDelayed('chunks/1'), isDelayed({ bucket: 'disks', prefix: 'chunks/' })]).toEqual([
+      true,
+      true,
+    ]);
+    expect([isKeyDelayed('chunks/2'), isDelayed({ bucket: 'disks', prefix: 'st' })]).toEqual([false, false]);
     await clock.advance(2);
-    expect(holds.isHolding).toBe(false);
+    expect(delays.isDelaying).toBe(false);
   });
 
   test.each([
@@ -194,19 +197,19 @@ describe('a hold', () => {
     ['state', 'chunks/1'],
   ])('covers both keys when %s is renamed to %s', (from, to) => {
     deliver([[...object(to, someObject()), true], object(from), object('later', OBJECT)]);
-    expect([from, to, 'later'].map((key) => isKeyHeld(key))).toEqual([true, true, false]);
+    expect([from, to, 'later'].map((key) => isKeyDelayed(key))).toEqual([true, true, false]);
   });
 
   test('is not made for a new key, moved shards, other keys or other buckets', () => {
     deliver([object('chunks/2', OBJECT), object('chunks/1', { ...OBJECT, blobs: [someBlob()] })]);
     deliver([object('state'), object('chunks/1', undefined, 'plain'), bucket('plain')]);
-    expect(holds.isHolding).toBe(false);
+    expect(delays.isDelaying).toBe(false);
   });
 
   test('is made if the earlier record was in the same batch, or may have been skipped', () => {
     deliver([object('chunks/2', OBJECT), object('chunks/2', someObject())]);
     deliver([object('chunks/3', OBJECT)], { skipped: 1 });
-    expect([isKeyHeld('chunks/2'), isKeyHeld('chunks/3')]).toEqual([true, true]);
+    expect([isKeyDelayed('chunks/2'), isKeyDelayed('chunks/3')]).toEqual([true, true]);
   });
 
   test("on a user's first key covers the user's other keys, and no others", async () => {
@@ -214,21 +217,24 @@ describe('a hold', () => {
     const derived = { user: 'FIRST', root: 'FIRST', creators: ['FIRST'], omitted: 0, userCreated: 'then' };
     const keys = [first, { ...first, v: 2, id: 'SECOND', derived }, { ...first, id: 'OTHER' }];
     deliver(keys.map((key) => [subjects.accessKeySubject(key.id), encodeRecord(key)]));
-    await clock.advance(HOLD_MS);
+    await clock.advance(DELAY_MS);
     deliver([[subjects.accessKeySubject('FIRST')]]);
-    expect([isHeld({ accessKeyId: 'SECOND' }), isHeld({ accessKeyId: 'OTHER' })]).toEqual([true, false]);
+    expect([isDelayed({ accessKeyId: 'SECOND' }), isDelayed({ accessKeyId: 'OTHER' })]).toEqual([
+      true,
+      false,
+    ]);
   });
 
   test('covers everything after a start, unless no bucket has the setting', () => {
-    const start = () => openLeases(parts).holds;
+    const start = () => openLeases(parts).delays;
     expect(start().wait({ accessKeyId: 'ANY' })).toBeDefined();
     deliver([bucket('disks')]);
-    expect(start().isHolding).toBe(false);
+    expect(start().isDelaying).toBe(false);
   });
 
   test('covers the whole bucket when there are too many', () => {
     deliver(Array.from({ length: 9_000 }, (_, index) => object(`chunks/${index}`)));
-    expect([isKeyHeld('chunks/8999'), isKeyHeld('state'), isKeyHeld('state', 'plain')]).toEqual([
+    expect([isKeyDelayed('chunks/8999'), isKeyDelayed('state'), isKeyDelayed('state', 'plain')]).toEqual([
       true,
       true,
       false,
@@ -242,8 +248,8 @@ describe('a hold', () => {
       return { kind: 'committed', revision: deliver([[subject, record]]) };
     };
     const { revision } = view.decoded.buckets.get('disks');
-    const putting = bucketTable({ log, view, holds }).put(bucketOf('disks', leaseMs), { revision });
-    await clock.advance(HOLD_MS);
+    const putting = bucketTable({ log, view, delays }).put(bucketOf('disks', leaseMs), { revision });
+    await clock.advance(DELAY_MS);
     expect((await putting).kind).toBe('committed');
     expect(commits.map(({ setting }) => setting)).toEqual([
       { rules: [{ keys: 'chunks/*' }], leaseMs: LEASE_MS },
@@ -264,17 +270,17 @@ describe('acknowledgements', () => {
       connection.publish.mockClear();
     });
 
-    test('end a hold when the last member has the change', async () => {
+    test('end a delay when the last member has the change', async () => {
       change();
-      const waiting = holds.wait({ bucket: 'disks', keys: ['chunks/1'] });
+      const waiting = delays.wait({ bucket: 'disks', keys: ['chunks/1'] });
       acknowledge(2);
-      expect(holds.isHolding).toBe(true);
+      expect(delays.isDelaying).toBe(true);
       acknowledge(3);
       await waiting;
-      expect(holds.isHolding).toBe(false);
+      expect(delays.isDelaying).toBe(false);
     });
 
-    test('are sent only for a batch that makes a hold', () => {
+    test('are sent only for a batch that makes a delay', () => {
       deliver([object('chunks/2', OBJECT), object('state')]);
       const position = change();
       expect(connection.publish.mock.calls.map(([subject, text]) => [subject, JSON.parse(text)])).toEqual([
@@ -290,27 +296,27 @@ describe('acknowledgements', () => {
       change();
       acknowledge(2);
       acknowledge(3, changed());
-      expect(holds.isHolding).toBe(true);
-      await clock.advance(HOLD_MS);
-      expect(holds.isHolding).toBe(false);
+      expect(delays.isDelaying).toBe(true);
+      await clock.advance(DELAY_MS);
+      expect(delays.isDelaying).toBe(false);
     });
 
     test.each([
       ['a member was removed', () => deliver([[subjects.nodeSubject(3)]]), STARTED],
       ['a member has started again', () => deliver([member(3, RESTARTED)]), RESTARTED],
       ['a skipped member was removed', () => deliver([[subjects.nodeSubject(4)]], { skipped: 1 }), STARTED],
-      ['the view was replaced', () => holds.noteNewView(), STARTED],
-    ])('end no hold while a lease may remain from before %s', async (_, event, startedAt) => {
-      const isHeldAfterAll = () => {
+      ['the view was replaced', () => delays.noteNewView(), STARTED],
+    ])('end no delay while a lease may remain from before %s', async (_, event, startedAt) => {
+      const isDelayedAfterAll = () => {
         change();
         acknowledge(2);
         acknowledge(3, { startedAt });
-        return holds.isHolding;
+        return delays.isDelaying;
       };
       event();
-      expect(isHeldAfterAll()).toBe(true);
+      expect(isDelayedAfterAll()).toBe(true);
       await clock.advance(SETTLE_MS);
-      expect(isHeldAfterAll()).toBe(false);
+      expect(isDelayedAfterAll()).toBe(false);
     });
 
     test('are needed from a member that has joined', async () => {
@@ -318,13 +324,13 @@ describe('acknowledgements', () => {
       await clock.advance(SETTLE_MS);
       change();
       acknowledgeAll();
-      expect(holds.isHolding).toBe(true);
+      expect(delays.isDelaying).toBe(true);
     });
 
-    test('end no hold while the view may lack the record of a member', () => {
+    test('end no delay while the view may lack the record of a member', () => {
       deliver([object('chunks/1')], { skipped: 1, isSafe: false });
       acknowledgeAll();
-      expect(holds.isHolding).toBe(true);
+      expect(delays.isDelaying).toBe(true);
     });
 
     test('bind a node whose view is replaced by an older one', async () => {
@@ -334,7 +340,7 @@ describe('acknowledgements', () => {
       change();
       expect(isLeased()).toBe(true);
       jest.spyOn(feed, 'start', 'get').mockReturnValue(older);
-      holds.noteNewView();
+      delays.noteNewView();
       expect(isLeased()).toBe(false);
     });
 
@@ -362,7 +368,7 @@ describe('the lease of the cluster', () => {
     };
     deliver([bucket('disks')]);
     await cluster.set(LEASE_MS);
-    await clock.advance(HOLD_MS);
+    await clock.advance(DELAY_MS);
   });
 
   test('is stored like the golden sample', () => {
@@ -370,21 +376,21 @@ describe('the lease of the cluster', () => {
     expect({ ...commits[0].record, isEnding: true }).toEqual(CLUSTER_LEASE.decode(golden));
   });
 
-  test('covers the keys of a later bucket, and holds their changes', async () => {
+  test('covers the keys of a later bucket, and delays their changes', async () => {
     deliver([bucket('later'), object('any', OBJECT, 'later')]);
     records.find('later', 'any');
-    await clock.advance(HOLD_MS);
+    await clock.advance(DELAY_MS);
     expect(records.find('later', 'any')).toBeDefined();
     deliver([object('any', undefined, 'later')]);
-    expect([isKeyHeld('any', 'later'), isKeyHeld('other', 'later')]).toEqual([true, false]);
+    expect([isKeyDelayed('any', 'later'), isKeyDelayed('other', 'later')]).toEqual([true, false]);
   });
 
   test.each([
     [[subjects.bucketSubject('plain')], { bucket: 'plain' }],
     [[subjects.accessKeySubject('KEY')], { accessKeyId: 'KEY' }],
-  ])('holds the removal of %s', (removal, revealed) => {
+  ])('delays the removal of %s', (removal, revealed) => {
     deliver([removal]);
-    expect(isHeld(revealed)).toBe(true);
+    expect(isDelayed(revealed)).toBe(true);
   });
 
   test.each([0, 20])('has ended before a lease of %d ms replaces it', async (leaseMs) => {
@@ -392,7 +398,7 @@ describe('the lease of the cluster', () => {
     const setting = cluster.set(leaseMs);
     await clock.advance(LEASE_MS);
     expect([commits.length, records.find('plain', 'chunks/1')]).toEqual([2, undefined]);
-    await clock.advance(HOLD_MS - LEASE_MS);
+    await clock.advance(DELAY_MS - LEASE_MS);
     await setting;
     expect(await cluster.readMs()).toBe(leaseMs);
   });
@@ -402,13 +408,13 @@ describe('a reply', () => {
   const Key = 'chunks/1';
   const yieldSlot = jest.fn();
 
-  /** Whether the promise is still pending when the lease has passed. It has to settle when the hold ends. */
+  /** Whether the promise is still pending when the lease has passed. It has to settle when the delay ends. */
   async function waits(promise) {
     let hasEnded = false;
     const ending = Promise.allSettled([promise]).then(() => (hasEnded = true));
     await clock.advance(LEASE_MS);
     const hasWaited = !hasEnded;
-    await clock.advance(HOLD_MS - LEASE_MS);
+    await clock.advance(DELAY_MS - LEASE_MS);
     await ending;
     return hasWaited;
   }
@@ -416,7 +422,7 @@ describe('a reply', () => {
   function send(operation, parameters, refusal) {
     const handler = () => (refusal ? Promise.reject(new S3Error(refusal)) : Promise.resolve({ result: {} }));
     const context = { principalArn: 'arn:aws:iam::111111111111:user/KEY' };
-    const table = withHeldReplies({ leases: { holds } }, { [operation]: handler });
+    const table = withDelayedReplies({ leases: { delays } }, { [operation]: handler });
     return table[operation]({ operation, parameters, context, admission: { yieldSlot } });
   }
 
@@ -458,12 +464,12 @@ describe('a reply', () => {
   test('to a write waits for the view only if an earlier commit may have turned the setting on', async () => {
     deliver([bucket('disks')]);
     log.committedTo = feed.position + 1;
-    expect(holds.noted()).toBeUndefined();
+    expect(delays.noted()).toBeUndefined();
     log.committedTo += 1;
     const reply = send('DeleteObject', { Bucket: 'disks', Key });
     await clock.advance(5);
     deliver([bucket('disks', LEASE_MS)]);
-    await clock.advance(HOLD_MS);
+    await clock.advance(DELAY_MS);
     deliver([object(Key)]);
     expect(await waits(reply)).toBe(true);
   });
@@ -484,7 +490,7 @@ describe('a reply', () => {
 
   test('of the gateway that refuses a revoked key waits, too', async () => {
     deliver([[subjects.accessKeySubject('KEY')]]);
-    expect(await waits(accessKeyTable({ view, read: async () => undefined }, holds).current('KEY'))).toBe(
+    expect(await waits(accessKeyTable({ view, read: async () => undefined }, delays).current('KEY'))).toBe(
       true,
     );
   });

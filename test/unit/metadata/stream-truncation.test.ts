@@ -35,7 +35,7 @@ test('the record that names the previous stream is never truncated', async () =>
         lastSequence: messages.length,
         messages: messages.length - left,
       }),
-      limitHistory: async () => undefined,
+      limitSubjects: async () => undefined,
       truncate: async (_stream, upTo) => (left = upTo),
     },
     connection: { ask: async () => Buffer.from(JSON.stringify({ node: 1, applied: messages.length })) },

@@ -4,7 +4,7 @@
 import { createCipheriv } from 'node:crypto';
 import { describe, expect, jest, test } from '@jest/globals';
 import { bodyBuffers } from '../../../src/base/core/buffer-pool.ts';
-import { HeldBytes } from '../../../src/base/core/held-bytes.ts';
+import { CollectedBytes } from '../../../src/base/core/collected-bytes.ts';
 import { nativeCore, RUN_DIGESTS } from '../../../src/base/native/addon.ts';
 import { ObjectCipher } from '../../../src/objects/customer-key.ts';
 import { decipher } from '../../../src/objects/read/decipher.ts';
@@ -123,7 +123,7 @@ test.each([
   const shape = { k: 2, m: 1, cellBytes: CELL, sizeBytes: 2 * MIB };
   for await (const { bytes } of runsOf(shape, { chunkBytes: MIB, slowChunks: [isSlow] })) {
     expect(bytes.parts.length).toBeLessThanOrEqual(partsMax);
-    expect(HeldBytes.memoryOf([bytes])).toBe(memoryMax);
+    expect(CollectedBytes.memoryOf([bytes])).toBe(memoryMax);
   }
 });
 
@@ -131,18 +131,18 @@ test.each([
   ['single bytes', () => Buffer.alloc(1), 258],
   ['short parts of large buffers', () => bodyBuffers.take(MIB).subarray(0, 1), 3],
 ])('%s do not hold unbounded memory', (_, byte, partsMax) => {
-  const held = new HeldBytes(MIB, 3 * MIB);
+  const held = new CollectedBytes(MIB, 3 * MIB);
   for (let count = 0; count < 1000; count += 1) {
     const chunk = byte();
     held.add(chunk);
     bodyBuffers.give(chunk);
   }
   expect(held.parts.length).toBeLessThanOrEqual(partsMax);
-  expect(HeldBytes.memoryOf([held])).toBeLessThan(3 * MIB);
+  expect(CollectedBytes.memoryOf([held])).toBeLessThan(3 * MIB);
 });
 
 test('the end of held bytes moves on as a copy, and the rest keeps its length after the release', () => {
-  const [held, next] = [new HeldBytes(MIB, 3 * MIB), new HeldBytes(MIB, 3 * MIB)];
+  const [held, next] = [new CollectedBytes(MIB, 3 * MIB), new CollectedBytes(MIB, 3 * MIB)];
   const chunk = bodyBuffers.take(MIB / 2).fill('abc');
   const end = Buffer.from(chunk.subarray(400_000));
   held.add(chunk);

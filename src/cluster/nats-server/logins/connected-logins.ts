@@ -36,7 +36,7 @@ const UNREAD_BYTES_PER_ACCOUNT_MAX = 256 * 1024 * 1024;
 /** Doubles with each further lockout of the account. */
 const FIRST_LOCKOUT_MS = 5_000;
 const LOCKOUT_MAX_MS = 320_000;
-const LOCKOUT_HISTORY_MS = 600_000;
+const LOCKOUT_MEMORY_MS = 600_000;
 /** A request can still wait in a node's queue after its connection has closed. */
 const CLOSED_ADDRESS_MS = 60_000;
 
@@ -259,7 +259,7 @@ class Lockouts {
   add({ user, account }: Sender): void {
     const nowMs = this.#clock.monotonicMs();
     for (const [other, { untilMs }] of this.#byAccount)
-      if (nowMs > untilMs + LOCKOUT_HISTORY_MS) this.#byAccount.delete(other);
+      if (nowMs > untilMs + LOCKOUT_MEMORY_MS) this.#byAccount.delete(other);
     const last = this.#byAccount.get(account);
     if (last === undefined || nowMs >= last.untilMs) {
       const lengthMs = last === undefined ? FIRST_LOCKOUT_MS : Math.min(2 * last.lengthMs, LOCKOUT_MAX_MS);

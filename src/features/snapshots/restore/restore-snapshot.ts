@@ -147,14 +147,14 @@ function refusalOf(error: unknown): S3Error {
   throw error;
 }
 
-/** The reply reveals changes of any key under the prefix (../../../s3/service/fast-reads/held-replies.ts). */
+/** The reply reveals changes of any key under the prefix (s3/service/fast-reads/delayed-replies.ts). */
 async function waitForLeases(
   { leases }: SnapshotService,
   { bucket, prefix }: Restore,
   call: OperationCall,
 ): Promise<void> {
-  await leases.holds.noted();
-  const waiting = leases.holds.wait({ bucket: bucket.name, prefix });
+  await leases.delays.noted();
+  const waiting = leases.delays.wait({ bucket: bucket.name, prefix });
   if (waiting === undefined) return;
   call.admission?.yieldSlot();
   await waiting;

@@ -45,7 +45,7 @@ export interface ReceiverOptions {
   readonly shape: WindowShape;
   /** True for requests: the owner sends the final reply with `finish`. For replies the receiver sends it. */
   readonly ownerFinishes: boolean;
-  /** The reader uses each chunk only until it asks for the next one, or keeps it with `HeldBytes`. */
+  /** The reader uses each chunk only until it asks for the next one, or keeps it with `CollectedBytes`. */
   readonly isBorrowed?: boolean;
   readonly onReceived?: ((bytes: number) => void) | undefined;
   /** Called once, when nothing more will be received; with the reason when that is a failure. */

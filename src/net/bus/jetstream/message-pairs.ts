@@ -38,7 +38,7 @@ export class MessagePairs {
 
   #isTorn(first: TailMessage, next: TailMessage): boolean {
     if (next.sequence === first.sequence + 1) return next.messageId !== first.messageId;
-    // A complete history would still have the second message. Otherwise it may have been superseded.
+    // A complete stream would still have the second message. Otherwise it may have been superseded.
     return first.sequence >= this.#completeFrom;
   }
 }

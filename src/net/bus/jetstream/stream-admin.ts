@@ -25,10 +25,10 @@ import {
   clusterVersionOf,
   completeFromOf,
   FINALIZED_MESSAGES_MAX,
-  hasUnlimitedHistory,
-  unlimitedHistory,
+  hasUnlimitedSubjects,
+  unlimitedSubjects,
   withClusterVersion,
-} from './history-limits.ts';
+} from './subject-limits.ts';
 import { STREAM_NOT_FOUND, StreamClient, type InfoOutcome } from './stream-client.ts';
 
 /** Where this many servers have joined, a stream is never created with fewer replicas. */
@@ -321,24 +321,24 @@ export class StreamAdmin {
   }
 
   /** Limits each subject to `history` messages, unless the limit has been lifted. */
-  async limitHistory(stream: string, history: number): Promise<void> {
+  async limitSubjects(stream: string, history: number): Promise<void> {
     const { config } = await this.#manager.streams.info(stream);
-    if (config.max_msgs_per_subject > history && !hasUnlimitedHistory(config))
+    if (config.max_msgs_per_subject > history && !hasUnlimitedSubjects(config))
       await this.#manager.streams.update(stream, { max_msgs_per_subject: history });
   }
 
   /** Keeps every message of every subject from now on. */
-  async liftHistoryLimit(stream: string): Promise<void> {
+  async liftSubjectLimit(stream: string): Promise<void> {
     const { config } = await this.#manager.streams.info(stream);
-    if (!hasUnlimitedHistory(config))
-      await this.#manager.streams.update(stream, unlimitedHistory(undefined, config.metadata));
+    if (!hasUnlimitedSubjects(config))
+      await this.#manager.streams.update(stream, unlimitedSubjects(undefined, config.metadata));
   }
 
-  /** Does nothing if the stream has such a sequence already, or if its history is limited again. */
+  /** Does nothing if the stream has such a sequence already, or if its subjects are limited again. */
   async recordCompleteFrom(stream: string, sequence: number): Promise<void> {
     const { config } = await this.#manager.streams.info(stream);
-    if (hasUnlimitedHistory(config) && completeFromOf(config) === undefined)
-      await this.#manager.streams.update(stream, unlimitedHistory(sequence, config.metadata));
+    if (hasUnlimitedSubjects(config) && completeFromOf(config) === undefined)
+      await this.#manager.streams.update(stream, unlimitedSubjects(sequence, config.metadata));
   }
 
   /** Makes releases before `version` refuse the stream. It never lowers the version. */
@@ -504,7 +504,7 @@ function configOf(settings: StreamSettings): Partial<StreamConfig> & { name: str
     deny_delete: false,
     deny_purge: false,
     ...(settings.startSequence !== undefined && { first_seq: settings.startSequence }),
-    ...(settings.keepsAllMessages === true && unlimitedHistory(settings.startSequence ?? 1)),
+    ...(settings.keepsAllMessages === true && unlimitedSubjects(settings.startSequence ?? 1)),
   };
 }
 

@@ -61,7 +61,7 @@ import { FloodGuard } from '../logins/floods.ts';
 import { LOGIN_STREAMS, ownerOf, requestSubjectOf } from '../logins/login-subjects.ts';
 import { callDirectly, type DirectCalls, type DirectOptions, type DirectReply } from './direct-call.ts';
 import { CUT_OFF, HEADER, PROBE, singleHeader, SUFFIX_NODE_CHARS, withSuffix } from './envelope.ts';
-import { HeldRequests, LOGIN_LIMITS } from './held-requests.ts';
+import { OpenRequests, LOGIN_LIMITS } from './open-requests.ts';
 import { MicroService, type EndpointStats } from './micro-service.ts';
 import { OperationExchange } from './operation-exchange.ts';
 import { PacedReplies } from './paced-replies.ts';
@@ -90,7 +90,7 @@ export interface OperationServerOptions {
   readonly endLongPolls?: () => void;
   /** The subjects that address this node are not served. */
   readonly generalSubjectsOnly?: true;
-  readonly held?: HeldRequests;
+  readonly held?: OpenRequests;
   /** A token for the answer to a probe of PutObject; undefined if writes cannot be cancelled. */
   readonly issueWriteToken?: (() => string | undefined) | undefined;
 }
@@ -111,7 +111,7 @@ interface Listening {
 interface Channel {
   readonly connection: BusConnection;
   readonly parts: ServerParts;
-  readonly held: HeldRequests | undefined;
+  readonly held: OpenRequests | undefined;
 }
 
 export class OperationServer implements DirectCalls {
@@ -246,7 +246,7 @@ export class OperationServer implements DirectCalls {
       confirmNear: (...reply) => this.#confirmNear(bus.control, ...reply),
       publish: (subject, payload, headers) => this.#publish(bus.control, subject, payload, headers),
     };
-    const held = new HeldRequests(refused, LOGIN_LIMITS);
+    const held = new OpenRequests(refused, LOGIN_LIMITS);
     return { connection: bus.control, parts, held };
   }
 

@@ -18,7 +18,7 @@ import type { Bus, BusConnection, BusOptions } from '../connection.ts';
 import { keepConnecting } from '../keep-connecting.ts';
 import { localServerFirst } from '../local-server.ts';
 import { isEmbeddedServer } from '../logins/access-key-login.ts';
-import { HeldRequests } from '../rpc/held-requests.ts';
+import { OpenRequests } from '../rpc/open-requests.ts';
 import { isAdminOperation, type ServedOperation } from '../rpc/operation-parts.ts';
 import { OperationServer, type OperationServerOptions } from '../rpc/operation-server.ts';
 import { EventRelay } from './event-relay.ts';
@@ -174,7 +174,7 @@ export class SharedSystem {
       operations: service.operations.filter(isServedOnSharedSystem),
       admission: { admit: (_account, ...rest) => admission.admit(SHARED_NATS_CLAIMANT, ...rest) },
       generalSubjectsOnly: true,
-      held: new HeldRequests(refused),
+      held: new OpenRequests(refused),
     });
     const relay = relaysEvents ? new EventRelay(own.control, control, metrics) : undefined;
     this.#serving = { bus, server, relay };

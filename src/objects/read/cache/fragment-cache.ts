@@ -19,7 +19,7 @@ import type { Logger } from '../../../base/platform/log.ts';
 import type { CounterMetric, GaugeMetric } from '../../../base/platform/metrics.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { EvictionOrder, type Place } from './eviction-order.ts';
-import { MissHistory } from './miss-history.ts';
+import { RecentMisses } from './recent-misses.ts';
 
 const SLAB_BYTES = 1024 * 1024;
 /** A fragment that is read again pays for storing this many others that are not. */
@@ -82,7 +82,7 @@ export class FragmentCache {
   readonly #usedBytes: GaugeMetric;
   readonly #corrupt: CounterMetric;
   readonly #readAheadUsed: CounterMetric;
-  readonly #history: MissHistory;
+  readonly #recentMisses: RecentMisses;
   readonly #initialBytes: number;
   #slabs: Slab[] = [];
   #free: Slot[] = [];
@@ -97,7 +97,7 @@ export class FragmentCache {
     this.#initialBytes = Math.min(initialBytes, this.capacityBytes);
     this.#allowedBytes = this.#initialBytes;
     this.#credit = this.#initialBytes / FRAGMENT_BODY_BYTES;
-    this.#history = new MissHistory(this.capacityBytes / FRAGMENT_BODY_BYTES);
+    this.#recentMisses = new RecentMisses(this.capacityBytes / FRAGMENT_BODY_BYTES);
     this.#logger = logger;
     metrics.gauge('predastore_read_cache_capacity_bytes', 'Size limit of the cache').set(this.capacityBytes);
     this.#usedBytes = metrics.gauge('predastore_read_cache_bytes', 'Memory that the cache has allocated');
@@ -134,7 +134,7 @@ export class FragmentCache {
   /** Records that whole fragments must be read from shards, and judges whether they are worth storing. */
   noteMiss(write: WriteId, range: ByteRange): MissKind {
     const fragments = Math.ceil((range.end - range.start) / FRAGMENT_BODY_BYTES);
-    const { count, distance } = this.#history.note(write, range);
+    const { count, distance } = this.#recentMisses.note(write, range);
     const hadCredit = this.#credit > 0;
     this.#addCredit(CREDIT_PER_REUSE * count - (fragments - count));
     this.#endPeriodIfDue();
@@ -194,7 +194,7 @@ export class FragmentCache {
       this.#addCredit(CREDIT_PER_REUSE);
     }
     // A fragment with many hits takes one slot, so it adds to the reuse distances only once in a period.
-    if (slot.period !== this.#period) this.#history.now += 1;
+    if (slot.period !== this.#period) this.#recentMisses.now += 1;
     slot.period = this.#period;
     slot.slab.period = this.#period;
     if (Math.max(wanted.start, fragment.start) < slot.readEnd) this.#order.protect(place);
@@ -208,7 +208,7 @@ export class FragmentCache {
 
   /** Releases the slabs beyond the initial size that have had no hit for a whole period. */
   #endPeriodIfDue(): void {
-    if (this.#history.now * FRAGMENT_BODY_BYTES < (this.#period + 1) * this.capacityBytes) return;
+    if (this.#recentMisses.now * FRAGMENT_BODY_BYTES < (this.#period + 1) * this.capacityBytes) return;
     const spare = Math.max(0, this.#slabs.length - Math.ceil(this.#initialBytes / SLAB_BYTES));
     const unused = new Set(this.#slabs.filter(({ period }) => period < this.#period).slice(0, spare));
     this.#period += 1;

@@ -26,7 +26,7 @@ import type { PositionScope, PositionTokens } from '../../watch/position-tokens.
 const NONCE_BYTES = 16;
 
 interface WriteTokenParts {
-  readonly metadata: Pick<MetadataPlane, 'messages' | 'history' | 'objects' | 'blobs'>;
+  readonly metadata: Pick<MetadataPlane, 'messages' | 'completeness' | 'objects' | 'blobs'>;
   readonly positions: PositionTokens;
   readonly random: Random;
 }
@@ -44,7 +44,7 @@ export class WriteTokens {
   /** Undefined while the stream does not keep every record of a key, because `cancel` needs them. */
   issue(): string | undefined {
     const { metadata, positions, random } = this.#parts;
-    if (metadata.history.problem() !== undefined) return undefined;
+    if (metadata.completeness.problem() !== undefined) return undefined;
     const nonce = random.bytes(NONCE_BYTES).toString('hex');
     // A view that was just replaced may have missed any mark, so `run` would refuse the token.
     if (this.#mayBeCancelled(idOf(nonce), metadata.messages.end.sequence)) return undefined;
@@ -90,11 +90,11 @@ export class WriteTokens {
     address: ObjectAddress,
     isOfWrite: (record: ObjectRecord) => boolean,
   ): Promise<ObjectRecord | undefined> {
-    const { blobs, objects, history } = this.#parts.metadata;
+    const { blobs, objects, completeness } = this.#parts.metadata;
     const { id, since } = this.#open(token);
     await blobs.markOrphans([id]);
     const record = await objects.findSince(address, since, isOfWrite);
-    const problem = record === undefined ? history.problem() : undefined;
+    const problem = record === undefined ? completeness.problem() : undefined;
     if (problem !== undefined) throw new PredastoreError('metadata-unavailable', problem);
     return record;
   }

@@ -9,7 +9,7 @@
 import { assert } from '../../../base/core/assert.ts';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
-import { HeldBytes } from '../../../base/core/held-bytes.ts';
+import { CollectedBytes } from '../../../base/core/collected-bytes.ts';
 import { FRAGMENT_BODY_BYTES, SHARD_RECORD_BYTES_MAX } from '../../../base/core/limits.ts';
 import { shardKeyText } from '../../../base/core/shard-key.ts';
 import type { Clock, Timer } from '../../../base/platform/clock.ts';
@@ -79,7 +79,7 @@ export interface WriterParts<Receipt> {
 interface FullWindow {
   readonly first: number;
   readonly count: number;
-  readonly bytes: HeldBytes;
+  readonly bytes: CollectedBytes;
 }
 
 export class SegmentShardWriter<Receipt> implements WatchedWriter {
@@ -92,7 +92,7 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
   /** A call of the owner is running. */
   #busy = false;
   /** The bytes of the next window, which begins with fragment `#first`. */
-  #pending: HeldBytes;
+  #pending: CollectedBytes;
   #first = 0;
   /** The encrypted fragments of an inline shard. */
   #inlineFragments: Buffer | undefined;
@@ -120,7 +120,7 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
     this.#runs = new FragmentRuns(key, identity, this.#extent);
     this.#outlet = createWindowSink(segment, this.#extent, this.#runs);
     this.#isDirect = segment.handles?.direct !== undefined;
-    this.#pending = new HeldBytes(lengthBytes, Infinity);
+    this.#pending = new CollectedBytes(lengthBytes, Infinity);
   }
 
   async write(chunk: Uint8Array): Promise<void> {
@@ -280,7 +280,7 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
     const [first, bytes] = [this.#first, this.#pending];
     const leftBytes = this.#extent.lengthBytes - first * FRAGMENT_BODY_BYTES;
     const length = bytes.length - (bytes.length === leftBytes ? 0 : bytes.length % FRAGMENT_BODY_BYTES);
-    this.#pending = new HeldBytes(leftBytes - length, Infinity);
+    this.#pending = new CollectedBytes(leftBytes - length, Infinity);
     bytes.moveEnd(length, this.#pending);
     if (length === 0) {
       bytes.release();

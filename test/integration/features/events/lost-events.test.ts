@@ -83,7 +83,7 @@ function startNode(id) {
     admin: () => StreamAdmin.open(connection),
     buckets: plane.buckets,
     disclosures: plane.disclosures,
-    holds: plane.leases.holds,
+    delays: plane.leases.delays,
     localSequence: () => plane.localSequence,
     history: () => undefined,
     lease: lease(),

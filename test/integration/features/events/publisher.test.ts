@@ -60,7 +60,7 @@ function publisher(holder: string, events = new EventLog(bus.control), overrides
     admin: () => StreamAdmin.open(connection),
     buckets: plane.buckets,
     disclosures: plane.disclosures,
-    holds: plane.leases.holds,
+    delays: plane.leases.delays,
     localSequence: () => plane.localSequence,
     history: () => undefined,
     // The lease of a dead holder ends in a second instead of sixteen.
@@ -347,7 +347,7 @@ test('the event of a deleted write-once key is not published while a read lease 
       await write(plain.id, key);
       await plane.objects.remove({ bucketId: plain.id, key }, 'r', 'any');
       await told('s3.events.leased.', index + 1);
-      expect(plane.leases.holds.wait({ bucket: 'leased', keys: [key] })).toBeUndefined();
+      expect(plane.leases.delays.wait({ bucket: 'leased', keys: [key] })).toBeUndefined();
     }
   } finally {
     await running.stop();

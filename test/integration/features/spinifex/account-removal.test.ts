@@ -53,7 +53,7 @@ beforeAll(async () => {
     nowMs,
     snapshots: {
       ...snapshotParts(plane),
-      historyProblem: () => undefined,
+      completenessProblem: () => undefined,
     },
     restorer: createRestorer(context),
     identities: { identityOf: (accountId) => ({ caller: { accountId, arns: [], actsAsAccount: true } }) },

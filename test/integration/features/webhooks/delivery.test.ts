@@ -55,7 +55,7 @@ function startPublisher(webhooks = parts.backlog) {
     admin: () => StreamAdmin.open(connection),
     buckets: plane.buckets,
     disclosures: plane.disclosures,
-    holds: plane.leases.holds,
+    delays: plane.leases.delays,
     localSequence: () => plane.localSequence,
     history: () => undefined,
     lease: new LeaderLease({ values, clock, holder: `1.${random.bytes(4).toString('hex')}` }),

@@ -63,7 +63,7 @@ test('a new stream keeps every overwrite, also in an account with limits, and KV
   const config = `accounts { S3: { ${limits}, users: [{ user: s3, password: s3 }] } }\nno_auth_user: s3`;
   nats = await startNats({ config, syncs: false });
   const { plane, bus, overwrite } = await open(1);
-  expect([plane.history.completeFrom(), plane.history.problem()]).toEqual([1, undefined]);
+  expect([plane.completeness.completeFrom(), plane.completeness.problem()]).toEqual([1, undefined]);
   expect(await overwrite('key')).toBe(OVERWRITES);
   const bucket = await new Kvm(bus.control.nats).open('s3');
   expect((await bucket.get('o.b.key')).json().size).toBe(5);
@@ -87,23 +87,23 @@ test('the stream of an earlier release keeps its limit until the cluster version
   const looksBefore = looks;
   await until(async () => looks > looksBefore + 3);
   expect(await overwrite('before')).toBe(8);
-  expect(plane.history.completeFrom()).toBeUndefined();
-  expect(plane.history.problem()).toMatch(/does not keep every change yet/);
+  expect(plane.completeness.completeFrom()).toBeUndefined();
+  expect(plane.completeness.problem()).toMatch(/does not keep every change yet/);
   expect((await streams.info(METADATA_STREAM)).config.max_msgs).toBe(-1);
 
   const limitedTo = plane.localSequence;
   await plane.version.raise();
-  await until(async () => plane.history.problem() === undefined);
-  const completeFrom = plane.history.completeFrom();
+  await until(async () => plane.completeness.problem() === undefined);
+  const completeFrom = plane.completeness.completeFrom();
   expect(completeFrom).toBeGreaterThan(limitedTo);
   expect(await overwrite('after')).toBe(OVERWRITES);
   // Both earlier releases refuse a stream with this setting.
   expect((await streams.info(METADATA_STREAM)).config.max_msgs).toBeGreaterThan(0);
-  expect((await open(2)).plane.history.completeFrom()).toBe(completeFrom);
+  expect((await open(2)).plane.completeness.completeFrom()).toBe(completeFrom);
 
   const { lastRevision: loweredAt } = await plane.status();
   await streams.update(METADATA_STREAM, { max_msgs_per_subject: 7 });
-  await until(async () => plane.history.completeFrom() > loweredAt);
+  await until(async () => plane.completeness.completeFrom() > loweredAt);
   expect(await overwrite('again')).toBe(OVERWRITES);
 });
 
@@ -118,7 +118,7 @@ test('nodes that join after the limit was lowered by hand do not outvote the con
   await overwrite('key');
   // The server removes the older messages at once, among them the record that the snapshot holds.
   await streams.update(METADATA_STREAM, { max_msgs_per_subject: 7 });
-  await until(async () => plane.history.completeFrom() > 1);
+  await until(async () => plane.completeness.completeFrom() > 1);
   await until(async () => plane.messages.truncatedTo > 0);
 
   for (const id of [2, 3]) await register(id, VERSION_3_CAPABILITIES);
@@ -139,5 +139,5 @@ test('truncation bounds the bytes of a key that is overwritten with large record
   });
   expect((await streams.info(METADATA_STREAM)).state.messages).toBeGreaterThan(50);
   expect(await overwrite('small')).toBe(OVERWRITES);
-  expect(plane.history.completeFrom()).toBe(1);
+  expect(plane.completeness.completeFrom()).toBe(1);
 });

@@ -6,10 +6,10 @@ import type { BucketRecord, ObjectRecord } from '../../../../src/contracts/recor
 import type { MetadataPlane } from '../../../../src/metadata/metadata-store.ts';
 import { encodeObject } from '../../../../src/metadata/records/record-codec.ts';
 import { versionName, versionSubject } from '../../../../src/metadata/subjects.ts';
-import { commitOnce, decideCommit } from '../../../../src/objects/commit/commit-object.ts';
+import { tryCommit, checkPreconditions } from '../../../../src/objects/commit/commit-object.ts';
 import { KeyLocks } from '../../../../src/base/platform/key-locks.ts';
 import type { ObjectContext } from '../../../../src/objects/object-context.ts';
-import { retryCommit } from '../../../../src/objects/commit/retry-commit.ts';
+import { retryWhileRaced } from '../../../../src/objects/commit/retry-commit.ts';
 import { removeObject } from '../../../../src/objects/commit/remove-object.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
@@ -51,10 +51,10 @@ async function makeBucket(plane: MetadataPlane, name: string): Promise<BucketRec
 /** Commits a new version as a PUT does; resolves with its id. */
 async function write(context: ObjectContext, bucket: BucketRecord, key: string): Promise<string> {
   const target = { bucket, key, conditions: {}, requestId: 'request' };
-  const ending = await retryCommit(context, {}, async () => {
-    const basis = await decideCommit(context, target);
+  const ending = await retryWhileRaced(context, {}, async () => {
+    const basis = await checkPreconditions(context, target);
     if (basis.kind === 'refused') throw new Error(basis.verdict);
-    return commitOnce(context, target, someObject(), basis);
+    return tryCommit(context, target, someObject(), basis);
   });
   if (ending.kind !== 'committed') throw new Error(ending.kind);
   return versionName(ending.record);

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { bodyBuffers } from '../../../../src/base/core/buffer-pool.ts';
-import { HeldBytes } from '../../../../src/base/core/held-bytes.ts';
+import { CollectedBytes } from '../../../../src/base/core/collected-bytes.ts';
 import { nativeCore } from '../../../../src/base/native/addon.ts';
 import { systemFiles } from '../../../../src/base/platform/files.ts';
 import { FILE_HEADER_BYTES, FRAGMENT_BYTES } from '../../../../src/storage/segments/format/extent.ts';
@@ -165,7 +165,7 @@ test('an idle writer gives the buffer of its sender back, also in the middle of 
           const steps = ['writeJob', 'readJob', 'run'].map((name) =>
             jest.spyOn(FragmentRuns.prototype, name),
           );
-          steps.push(jest.spyOn(HeldBytes.prototype, 'addCopy'));
+          steps.push(jest.spyOn(CollectedBytes.prototype, 'addCopy'));
           await storeInChunks(shards, 4 * MIB);
           await load(shards, KEY);
           expect(steps.map(({ mock }) => mock.calls.length)).toEqual([4, 4, 0, 0]);

@@ -169,7 +169,7 @@ const HISTORIES: Record<string, (script: Script) => Promise<void>> = {
     await admin.forget('B', 'B.y', 11);
     for (const sequence of [15, 15, 99]) await script.note('delete', deleteMessage(admin, 'B', sequence));
     await script.state('B');
-    await admin.liftHistoryLimit('B');
+    await admin.liftSubjectLimit('B');
     await admin.recordCompleteFrom('B', 17);
     await admin.recordClusterVersion('B', 2);
     for (const key of 'xxx') await script.append(`B.${key}`, key);

@@ -19,7 +19,7 @@ const OBJECT_TABLE = 'src/metadata/tables/object-table.ts';
 const OPEN_METADATA = 'src/metadata/open-metadata.ts';
 const READ_LEASE = 'src/metadata/leases/read-lease.ts';
 const VIEW_FOLLOWER = 'src/metadata/recovery/view-follower.ts';
-const HELD_REPLIES = 'src/s3/service/fast-reads/held-replies.ts';
+const DELAYED_REPLIES = 'src/s3/service/fast-reads/delayed-replies.ts';
 
 const before = (path: string, text: string, added: string): SourceEdit => [path, text, `${added} ${text}`];
 const after = (path: string, text: string, added: string): SourceEdit => [path, text, `${text} ${added}`];
@@ -256,11 +256,11 @@ const METADATA: Bugs = {
 
 const LEASES: Bugs = {
   // No reply waits for the leases of other nodes.
-  'leases-not-awaited': [['src/metadata/leases/change-holds.ts', ': this.#awaitEnd(hold)', ': undefined']],
+  'leases-not-awaited': [['src/metadata/leases/change-delays.ts', ': this.#awaitEnd(delay)', ': undefined']],
   // A write waits for the leases, but a read or a listing that shows it does not.
   'leases-awaited-only-by-writes': [
-    before(HELD_REPLIES, 'holds.isHolding ?', 'mayCommit &&'),
-    before(HELD_REPLIES, 'isRefusal(error) &&', 'mayCommit &&'),
+    before(DELAYED_REPLIES, 'delays.isDelaying ?', 'mayCommit &&'),
+    before(DELAYED_REPLIES, 'isRefusal(error) &&', 'mayCommit &&'),
   ],
   // A lease counts from the end of its barrier.
   'lease-from-end-of-barrier': [

@@ -3,7 +3,7 @@
 import { expect, test } from '@jest/globals';
 import { FloodGuard } from '../../../../src/net/bus/logins/floods.ts';
 import { LoginQueues } from '../../../../src/net/bus/logins/login-queues.ts';
-import { HeldRequests, LOGIN_LIMITS } from '../../../../src/net/bus/rpc/held-requests.ts';
+import { OpenRequests, LOGIN_LIMITS } from '../../../../src/net/bus/rpc/open-requests.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 
 const MIB = 1024 * 1024;
@@ -98,7 +98,7 @@ test('messages are unchanged however the reads divide them, and a PONG follows t
 });
 
 test('an account at its limit leaves room for another', () => {
-  const held = new HeldRequests({ add: () => undefined }, LOGIN_LIMITS);
+  const held = new OpenRequests({ add: () => undefined }, LOGIN_LIMITS);
   const message = { data: Buffer.alloc(MIB / 2) } as never;
   let count = 0;
   while (held.tryHold(message, false, 'a') !== undefined) count += 1;

@@ -20,7 +20,7 @@ beforeEach(async () => {
     rateLimits: { limiting: (table) => mapHandlers(table, limited), admitTo: () => undefined },
     leases: {
       records: { find: () => undefined },
-      holds: { isHolding: true, wait: step('hold'), noted() {} },
+      delays: { isDelaying: true, wait: step('hold'), noted() {} },
     },
     view: { barrier: () => ({ pass: step('barrier', Promise.resolve()) }), accessState: () => '' },
     sessions: {
@@ -49,7 +49,7 @@ test('the pipeline has these stages, outermost first', () => {
     'rate limit',
     'account',
     'MinIO key',
-    'held reply',
+    'delayed reply',
     'current view',
     'session',
     'revocation',

@@ -26,9 +26,9 @@ function startFeed(last, options = {}) {
     listen: (next) => (listener = next),
     read: async ({ from, to, take }) => sequences(from, to).every((sequence) => take(deletion(sequence))),
   };
-  const history = { problem: () => undefined, completeFrom: () => 1 };
+  const completeness = { problem: () => undefined, completeFrom: () => 1 };
   const feed = new ChangeFeed({
-    metadata: { messages, history, buckets: { accessState: () => '' }, accessKeys: new Map() },
+    metadata: { messages, completeness, buckets: { accessState: () => '' }, accessKeys: new Map() },
     ...{
       tokens: new PositionTokens(Buffer.alloc(32)),
       clock: clockWithoutTimeouts(),

@@ -64,7 +64,7 @@ describe('CreateSnapshot', () => {
   test('is refused while the history is incomplete, as are schedules, but a policy may name its action', async () => {
     const { ask, a } = await service.tenant();
     const problem = 'The history is incomplete.';
-    jest.spyOn(service.nodes[0].snapshots, 'historyProblem').mockReturnValue(problem);
+    jest.spyOn(service.nodes[0].snapshots, 'completenessProblem').mockReturnValue(problem);
     await expect(ask('CreateSnapshot', { Buckets: [a] })).rejects.toThrow(problem);
     const schedule = { Name: 's', Buckets: [a], IntervalSeconds: 60, KeepCount: 1 };
     await expect(ask('PutSnapshotSchedule', schedule)).rejects.toThrow(problem);

@@ -381,8 +381,8 @@ describe('access to a snapshot', () => {
     await bench.put(Bucket, 'key', 'text');
     const { alias } = await bench.snapshot(Bucket);
     const revealed = [];
-    const holds = { isHolding: true, wait: (what) => void revealed.push(what) };
-    const service = bench.serviceWith({ leases: { records: bench.stores.plane.leases.records, holds } });
+    const delays = { isDelaying: true, wait: (what) => void revealed.push(what) };
+    const service = bench.serviceWith({ leases: { records: bench.stores.plane.leases.records, delays } });
     await service.ask('HeadObject', { Bucket: alias, Key: 'key' });
     expect(revealed).toMatchObject([{ bucket: Bucket, keys: ['key'] }]);
   });

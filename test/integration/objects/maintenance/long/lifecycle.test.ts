@@ -6,7 +6,7 @@ import type { BucketRecord } from '../../../../../src/contracts/records.ts';
 import { AWS_CALENDAR } from '../../../../../src/objects/expiry.ts';
 import { Lifecycle, type LifecycleSources } from '../../../../../src/objects/maintenance/lifecycle.ts';
 import type { MetadataPlane } from '../../../../../src/metadata/metadata-store.ts';
-import { commitOnce, decideCommit } from '../../../../../src/objects/commit/commit-object.ts';
+import { tryCommit, checkPreconditions } from '../../../../../src/objects/commit/commit-object.ts';
 import { ReplicationClaims } from '../../../../../src/objects/removal.ts';
 import { KeyLocks } from '../../../../../src/base/platform/key-locks.ts';
 import type { ObjectContext } from '../../../../../src/objects/object-context.ts';
@@ -79,10 +79,10 @@ async function write(
   fields: Parameters<typeof someObject>[0] = {},
 ): Promise<void> {
   const target = { bucket, key, conditions: {}, requestId: 'request' };
-  const basis = await decideCommit(context, target);
+  const basis = await checkPreconditions(context, target);
   if (basis.kind === 'refused') throw new Error(basis.verdict);
   const modified = new Date(clock.nowMs()).toISOString();
-  const ending = await commitOnce(
+  const ending = await tryCommit(
     context,
     target,
     someObject({ blobs: [], size: 0, modified, ...fields }),

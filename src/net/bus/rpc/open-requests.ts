@@ -7,21 +7,25 @@ import { MsgImpl, type Msg } from '@nats-io/transport-node';
 import { Shares, SYSTEM_ACCOUNT } from '../../admission/shares.ts';
 import type { CounterMetric } from '../../../base/platform/metrics.ts';
 
-interface HeldLimits {
+interface OpenRequestLimits {
   readonly requests: number;
   /** Long polls have a limit of their own, so that watchers never keep other requests out. */
   readonly polls: number;
   readonly bytes: number;
 }
 
-const SHARED_SYSTEM_LIMITS: HeldLimits = { requests: 512, polls: 1024, bytes: 32 * 1024 * 1024 };
+const SHARED_SYSTEM_LIMITS: OpenRequestLimits = { requests: 512, polls: 1024, bytes: 32 * 1024 * 1024 };
 /** Admission control and the change feed limit the number of requests of each account. */
-export const LOGIN_LIMITS: HeldLimits = { requests: Infinity, polls: Infinity, bytes: 64 * 1024 * 1024 };
+export const LOGIN_LIMITS: OpenRequestLimits = {
+  requests: Infinity,
+  polls: Infinity,
+  bytes: 64 * 1024 * 1024,
+};
 
-export class HeldRequests {
+export class OpenRequests {
   readonly #refused: Pick<CounterMetric, 'add'>;
   readonly #held = { requests: 0, polls: 0 };
-  readonly #limits: HeldLimits;
+  readonly #limits: OpenRequestLimits;
   readonly #bytes: Shares;
 
   constructor(refused: Pick<CounterMetric, 'add'>, limits = SHARED_SYSTEM_LIMITS) {

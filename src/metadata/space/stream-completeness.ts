@@ -10,7 +10,7 @@
 //   H2. From `completeFrom` on, only truncation removes a record of a bucket, an object or a snapshot. Other
 //       messages (barriers, guards, earlier records of KMS keys) may be purged, so sequences can have gaps.
 //   H3. If an operator lowers the limit, it is lifted again and `completeFrom` moves forward.
-//   H4. A view that read the shortened history would retain the wrong records for a snapshot. If a snapshot
+//   H4. A view that read the shortened stream would retain the wrong records for a snapshot. If a snapshot
 //       is older than `completeFrom`, the stream is therefore truncated up to there, and such a node fetches
 //       a view instead.
 
@@ -30,8 +30,8 @@ const COMPLETE_INTERVAL_MS = 10_000;
 /** Each NATS server applies new settings by itself, and may do so a moment after the stream's leader. */
 const REPLICA_UPDATE_MS = 1_000;
 
-interface HistoryParts extends Pick<Runtime, 'clock' | 'logger'> {
-  readonly admin: Pick<StreamAdmin, 'state' | 'lastState' | 'liftHistoryLimit' | 'recordCompleteFrom'>;
+interface CompletenessParts extends Pick<Runtime, 'clock' | 'logger'> {
+  readonly admin: Pick<StreamAdmin, 'state' | 'lastState' | 'liftSubjectLimit' | 'recordCompleteFrom'>;
   readonly log: Pick<MetadataLog, 'mark'>;
   readonly view: Pick<View, 'decoded' | 'recordAt' | 'truncatedTo'>;
   readonly truncation: Pick<StreamTruncation, 'truncateThrough'>;
@@ -39,14 +39,14 @@ interface HistoryParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly catchUp: () => Promise<unknown>;
 }
 
-export class CompleteHistory {
-  readonly #parts: HistoryParts;
+export class StreamCompleteness {
+  readonly #parts: CompletenessParts;
   /** Why the last attempt to lift the limit failed. */
   #failure: string | undefined;
   /** Since when the stream has needed the truncation of H4, on the monotonic clock. */
   #shortenedSinceMs: number | undefined;
 
-  constructor(parts: HistoryParts) {
+  constructor(parts: CompletenessParts) {
     this.#parts = parts;
   }
 
@@ -122,7 +122,7 @@ export class CompleteHistory {
     // A server that returns later could apply the old limit to the messages that it has missed.
     if (state.behind.length > 0)
       return `Its replica on ${state.behind.join(', ')} is behind. Start or replace that NATS server.`;
-    await admin.liftHistoryLimit(METADATA_STREAM);
+    await admin.liftSubjectLimit(METADATA_STREAM);
     await clock.sleep(REPLICA_UPDATE_MS, signal);
     if (signal.aborted) return undefined;
     await admin.recordCompleteFrom(METADATA_STREAM, await log.mark());

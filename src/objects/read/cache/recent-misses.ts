@@ -19,7 +19,7 @@ export interface Repeats {
   readonly distance: number;
 }
 
-export class MissHistory {
+export class RecentMisses {
   /** Counts the fragments that have been read. */
   now = 0;
   readonly #reach: number;

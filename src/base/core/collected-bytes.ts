@@ -15,7 +15,7 @@ export const PINNED_BYTES_MAX = 3 * MIB;
 /** Further chunks are copied, because a sender may cut its body into single bytes. */
 const PARTS_MAX = 256;
 
-export class HeldBytes {
+export class CollectedBytes {
   /** In order, and never empty. They must not be changed, and are valid until `release`. */
   readonly parts: Uint8Array[] = [];
   length = 0;
@@ -39,7 +39,7 @@ export class HeldBytes {
   }
 
   /** The memory that the instances keep alive together. */
-  static memoryOf(all: readonly HeldBytes[]): number {
+  static memoryOf(all: readonly CollectedBytes[]): number {
     const buffers = new Set(all.flatMap((held) => [...held.#buffers.keys()]));
     return [...buffers].reduce((sum, { byteLength }) => sum + byteLength, 0);
   }
@@ -82,7 +82,7 @@ export class HeldBytes {
   }
 
   /** Moves the bytes from `length` on to `next`, as a copy. Nothing is added here afterwards. */
-  moveEnd(length: number, next: HeldBytes): void {
+  moveEnd(length: number, next: CollectedBytes): void {
     if (length === this.length) return;
     for (const part of this.slices(length, this.length)) next.addCopy(part);
     this.parts.splice(0, Infinity, ...this.slices(0, length));

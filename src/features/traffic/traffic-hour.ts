@@ -1,6 +1,6 @@
 // Holds the traffic of the whole cluster for the last hour, in samples of 15 seconds.
 //
-// Every node keeps the same totals, so the loss of a node loses no history. Memory use is one hour of
+// Every node keeps the same totals, so the loss of a node loses no samples. Memory use is one hour of
 // samples, regardless of the number of nodes.
 
 import type { NodeId } from '../../base/core/ids.ts';
@@ -36,7 +36,7 @@ export function slotAt(timeMs: number): number {
   return Math.floor(timeMs / SAMPLE_MS);
 }
 
-export class TrafficHistory {
+export class TrafficHour {
   readonly #sums = new Map<number, Sample>();
   /** The newest sample that each node has told of: it may tell of one more than once. */
   readonly #newestByNode = new Map<NodeId, number>();

@@ -1,7 +1,7 @@
 // Delays every reply that may reveal a change, until no node can serve the old state under its read lease.
 //
 // That includes refusals, and the replies of other nodes than the writer: once any client knows of a change,
-// no later read may contradict it. A reply waits once, after its handler has returned, so it holds no commit
+// no later read may contradict it. A reply waits once, after its handler has returned, so it blocks no commit
 // queue. It also gives up its admission slot.
 
 import type { Revealed } from '../../../metadata/tables/table-parts.ts';
@@ -15,30 +15,30 @@ import { accessKeyIdOf, isRefusal } from '../access/current-view.ts';
 import { mapHandlers, type OperationTable, type ServiceParts } from '../handler.ts';
 import { sourceNameOf } from '../snapshot-reads/snapshot-names.ts';
 
-type ReplyHolds = ServiceParts['leases']['holds'];
+type ReplyDelays = ServiceParts['leases']['delays'];
 
-export function withHeldReplies(
+export function withDelayedReplies(
   parts: Pick<ServiceParts, 'leases' | 'snapshotBuckets'>,
   table: OperationTable,
 ): OperationTable {
   const { leases } = parts;
-  // A snapshot reveals the objects and settings of its source, and the holds are on the name of the source.
-  const wait: ReplyHolds['wait'] = (revealed) => {
+  // A snapshot reveals the objects and settings of its source, and the delays are on the name of the source.
+  const wait: ReplyDelays['wait'] = (revealed) => {
     const { bucket } = revealed;
     const source = bucket === undefined ? undefined : sourceNameOf(parts, bucket);
-    return leases.holds.wait(source === bucket ? revealed : { ...revealed, bucket: source });
+    return leases.delays.wait(source === bucket ? revealed : { ...revealed, bucket: source });
   };
   return mapHandlers(table, (handler, name) => {
     const { readOnly, queueGroup, skipsCommitWait } = operations[name];
     // A call to all nodes concerns only the node itself.
     if (queueGroup === undefined) return handler;
-    return holding(leases.holds, wait, handler, !readOnly && skipsCommitWait !== true);
+    return delaying(leases.delays, wait, handler, !readOnly && skipsCommitWait !== true);
   });
 }
 
-function holding(
-  holds: ReplyHolds,
-  wait: ReplyHolds['wait'],
+function delaying(
+  delays: ReplyDelays,
+  wait: ReplyDelays['wait'],
   handler: OperationHandler,
   mayCommit: boolean,
 ): OperationHandler {
@@ -46,17 +46,17 @@ function holding(
     whenSettled(
       () => handler(call),
       (reply) =>
-        whenResolved(mayCommit ? holds.noted() : undefined, () =>
-          holds.isHolding ? waitFor(wait, call, false).then(() => reply) : reply,
+        whenResolved(mayCommit ? delays.noted() : undefined, () =>
+          delays.isDelaying ? waitFor(wait, call, false).then(() => reply) : reply,
         ),
       async (error) => {
-        if (isRefusal(error) && holds.isHolding) await waitFor(wait, call, isAboutKmsKey(error));
+        if (isRefusal(error) && delays.isDelaying) await waitFor(wait, call, isAboutKmsKey(error));
         throw error;
       },
     );
 }
 
-async function waitFor(wait: ReplyHolds['wait'], call: OperationCall, kmsKeys: boolean): Promise<void> {
+async function waitFor(wait: ReplyDelays['wait'], call: OperationCall, kmsKeys: boolean): Promise<void> {
   const waits = revealedBy(call, kmsKeys).flatMap((revealed) => wait(revealed) ?? []);
   if (waits.length === 0) return;
   call.admission?.yieldSlot();

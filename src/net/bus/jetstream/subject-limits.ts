@@ -13,16 +13,16 @@ export const FINALIZED_MESSAGES_MAX = NEVER_REACHED - 1;
 const VERSION = 'predastore.cluster_version';
 const COMPLETE_FROM = 'predastore.history_complete_from';
 
-type HistoryLimits = Pick<StreamConfig, 'max_msgs_per_subject' | 'max_msgs' | 'metadata'>;
+type SubjectLimits = Pick<StreamConfig, 'max_msgs_per_subject' | 'max_msgs' | 'metadata'>;
 
 /**
  * Earlier releases refuse a stream with a positive `max_msgs`. `completeFrom` is undefined while the limit is
  * being lifted, because the sequence is known only afterwards.
  */
-export function unlimitedHistory(
+export function unlimitedSubjects(
   completeFrom: number | undefined,
-  metadata: HistoryLimits['metadata'] = {},
-): HistoryLimits {
+  metadata: SubjectLimits['metadata'] = {},
+): SubjectLimits {
   const { [COMPLETE_FROM]: _outdated, ...others } = metadata;
   return {
     max_msgs_per_subject: NEVER_REACHED,
@@ -31,26 +31,26 @@ export function unlimitedHistory(
   };
 }
 
-export function hasUnlimitedHistory(config: HistoryLimits): boolean {
+export function hasUnlimitedSubjects(config: SubjectLimits): boolean {
   return config.max_msgs_per_subject >= NEVER_REACHED && config.max_msgs >= FINALIZED_MESSAGES_MAX;
 }
 
 /** The settings that make releases before `version` refuse the stream. */
 export function withClusterVersion(
   version: number,
-  metadata: HistoryLimits['metadata'] = {},
-): Pick<HistoryLimits, 'max_msgs' | 'metadata'> {
+  metadata: SubjectLimits['metadata'] = {},
+): Pick<SubjectLimits, 'max_msgs' | 'metadata'> {
   return { max_msgs: FINALIZED_MESSAGES_MAX, metadata: { ...metadata, [VERSION]: String(version) } };
 }
 
 /** Undefined if the settings do not keep earlier releases out. */
-export function clusterVersionOf(config: HistoryLimits): number | undefined {
+export function clusterVersionOf(config: SubjectLimits): number | undefined {
   const version = Number(config.metadata?.[VERSION]);
   return config.max_msgs === FINALIZED_MESSAGES_MAX && Number.isSafeInteger(version) ? version : undefined;
 }
 
 /** Undefined if the stream may drop the older messages of a subject, or has only just stopped doing so. */
-export function completeFromOf(config: HistoryLimits): number | undefined {
+export function completeFromOf(config: SubjectLimits): number | undefined {
   const sequence = Number(config.metadata?.[COMPLETE_FROM]);
-  return hasUnlimitedHistory(config) && Number.isSafeInteger(sequence) ? sequence : undefined;
+  return hasUnlimitedSubjects(config) && Number.isSafeInteger(sequence) ? sequence : undefined;
 }

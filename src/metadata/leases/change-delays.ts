@@ -1,15 +1,15 @@
-// Makes a hold (holds.ts) for every change in the stream that a leased read of another node may not show yet,
-// and lets replies wait for the holds.
+// Makes a delay (delays.ts) for every change in the stream that a leased read of another node may not show
+// yet, and lets replies wait for the delays.
 //
 // A node receives a change after it was committed, and a lease that lacks the change began before that. So
-// every such lease has expired one lease length after the change arrived here. The hold ends sooner if all
+// every such lease has expired one lease length after the change arrived here. The delay ends sooner if all
 // members acknowledge the change (acknowledgements.ts).
 //
 // Invariants:
-//   1. The hold on a change exists before a caller can find the change in the view.
+//   1. The delay on a change exists before a caller can find the change in the view.
 //   2. The `leaseMs` of a bucket record bounds every unexpired lease on the bucket (lease-shortening.ts). A
-//      node that has missed changes, or has just started, therefore holds everything for that long.
-//   3. While neither a bucket nor the cluster has the setting, nothing is held.
+//      node that has missed changes, or has just started, therefore delays everything for that long.
+//   3. While neither a bucket nor the cluster has the setting, nothing is delayed.
 
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import type { TailBatch } from '../../net/bus/jetstream/stream-tail.ts';
@@ -26,21 +26,21 @@ import { isObjectSubject, kmsKeyOf, parseSubject } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 import type { Acknowledgements } from './acknowledgements.ts';
 import { CLUSTER_LEASE, clusterLeaseIn, leaseMsFor, leaseMsOf } from '../tables/cluster-lease.ts';
-import { bothHolds, holdMsFor, Holds, type Hold } from './holds.ts';
+import { bothDelays, delayMsFor, Delays, type Delay } from './delays.ts';
 import type { Revealed } from '../tables/table-parts.ts';
 
 const CLUSTER_LEASE_SUBJECT = CLUSTER_LEASE.subject(SINGLE);
 
-export interface ChangeHoldsParts extends Pick<Runtime, 'clock' | 'metrics'> {
+export interface ChangeDelaysParts extends Pick<Runtime, 'clock' | 'metrics'> {
   readonly view: Pick<View, 'decoded'>;
   readonly feed: Pick<ViewFeed, 'start' | 'recordAt' | 'delivered'>;
   readonly log: Pick<MetadataLog, 'committedTo'>;
   readonly acknowledgements: Acknowledgements;
 }
 
-export class ChangeHolds {
-  readonly #parts: ChangeHoldsParts;
-  readonly #holds = new Holds();
+export class ChangeDelays {
+  readonly #parts: ChangeDelaysParts;
+  readonly #delays = new Delays();
   readonly #waits: CounterMetric;
   readonly #timeouts: CounterMetric;
   /** The buckets that have the setting, by id. */
@@ -48,7 +48,7 @@ export class ChangeHolds {
   /** The lease of the cluster, also while it is ending; 0 if there is none. */
   #clusterMs = 0;
 
-  constructor(parts: ChangeHoldsParts) {
+  constructor(parts: ChangeDelaysParts) {
     this.#parts = parts;
     this.#waits = parts.metrics.counter(
       'predastore_lease_waits_total',
@@ -62,22 +62,22 @@ export class ChangeHolds {
   }
 
   /** False if `wait` would return undefined, whatever it is given. */
-  get isHolding(): boolean {
-    return !this.#hasEnded(this.#holds.all);
+  get isDelaying(): boolean {
+    return !this.#hasEnded(this.#delays.all);
   }
 
-  /** Resolves when the present holds on `revealed` have ended. Returns undefined if there are none. */
+  /** Resolves when the present delays on `revealed` have ended. Returns undefined if there are none. */
   wait(revealed: Revealed): Promise<void> | undefined {
     // A key that a tenant created also reveals the state of its user's first key.
     const user = this.#parts.view.decoded.accessKeys.get(revealed.accessKeyId ?? '')?.record.derived?.user;
-    const ofUser = user === undefined ? undefined : this.#holds.on({ accessKeyId: user });
-    const hold = bothHolds(this.#holds.on(revealed), ofUser);
-    return this.#hasEnded(hold) ? undefined : this.#awaitEnd(hold);
+    const ofUser = user === undefined ? undefined : this.#delays.on({ accessKeyId: user });
+    const delay = bothDelays(this.#delays.on(revealed), ofUser);
+    return this.#hasEnded(delay) ? undefined : this.#awaitEnd(delay);
   }
 
   /**
-   * Resolves when the commits up to `revision` have their holds, by default all commits of this node. If the
-   * view does not get there, it resolves when the longest possible hold on them would have ended. Returns
+   * Resolves when the commits up to `revision` have their delays, by default all commits of this node. If the
+   * view does not get there, it resolves when the longest possible delay on them would have ended. Returns
    * undefined if the view is there already.
    */
   noted(revision = this.#parts.log.committedTo): Promise<void> | undefined {
@@ -92,8 +92,8 @@ export class ChangeHolds {
     this.#buckets.clear();
     for (const { record } of view.decoded.buckets.values())
       if (leaseMsOf(record) > 0) this.#buckets.set(record.id, record);
-    // No sequence is confirmed until this hold has ended.
-    if (this.#hasLeases) this.#holds.holdEverything(this.#holdOn(0, this.#longestLeaseMs));
+    // No sequence is confirmed until this delay has ended.
+    if (this.#hasLeases) this.#delays.delayEverything(this.#delayOn(0, this.#longestLeaseMs));
   }
 
   /** Called after the decoded tables have taken the batch, and before the feed takes it. */
@@ -111,17 +111,17 @@ export class ChangeHolds {
       if (name.kind === 'bucket') this.#noteBucket(name.name, sequence, hasGaps);
       if (name.kind === 'node') acknowledgements.noteMember(Number(name.id));
     }
-    this.#holds.prune(this.#hasEnded);
+    this.#delays.prune(this.#hasEnded);
     if (this.#hasLeases) {
       for (const message of others) this.#noteCredentials(message);
       this.#noteObjects(messages, hasGaps);
     }
-    acknowledgements.notePosition(batch, this.#holds.all.sequence > before.applied);
+    acknowledgements.notePosition(batch, this.#delays.all.sequence > before.applied);
   }
 
   #noteClusterLease(sequence: number): void {
     this.#clusterMs = clusterLeaseIn(this.#parts.view.decoded)?.leaseMs ?? 0;
-    if (this.#clusterMs > 0) this.#holds.holdEverything(this.#holdOn(sequence, this.#clusterMs));
+    if (this.#clusterMs > 0) this.#delays.delayEverything(this.#delayOn(sequence, this.#clusterMs));
   }
 
   #noteBucket(name: string, sequence: number, hasGaps: boolean): void {
@@ -131,21 +131,21 @@ export class ChangeHolds {
     if (after !== undefined && leaseMsOf(after) > 0) this.#buckets.set(after.id, after);
     const leaseMs = Math.max(leaseMsOf(after), this.#clusterMs);
     if (leaseMs === 0) return;
-    // A skipped record may have turned the setting on before changes that then got no hold.
-    if (hasGaps) this.#holds.holdEverything(this.#holdOn(sequence, leaseMs));
-    else this.#holds.holdBucket(name, this.#holdOn(sequence, leaseMs));
+    // A skipped record may have turned the setting on before changes that then got no delay.
+    if (hasGaps) this.#delays.delayEverything(this.#delayOn(sequence, leaseMs));
+    else this.#delays.delayBucket(name, this.#delayOn(sequence, leaseMs));
   }
 
   #noteCredentials({ subject, sequence }: TailMessage): void {
     const name = parseSubject(subject);
     if (name.kind !== 'accessKey' && !isSessionNote(subject)) return;
-    const hold = this.#holdOn(sequence, this.#longestLeaseMs);
-    if (name.kind !== 'accessKey') this.#holds.holdSessions(hold);
-    else if (kmsKeyOf(name.id) === undefined) this.#holds.holdAccessKey(name.id, hold);
-    else this.#holds.holdKmsKeys(hold);
+    const delay = this.#delayOn(sequence, this.#longestLeaseMs);
+    if (name.kind !== 'accessKey') this.#delays.delaySessions(delay);
+    else if (kmsKeyOf(name.id) === undefined) this.#delays.delayAccessKey(name.id, delay);
+    else this.#delays.delayKmsKeys(delay);
   }
 
-  /** Leased reads use only the current record of a key, so archived versions need no holds. */
+  /** Leased reads use only the current record of a key, so archived versions need no delays. */
   #noteObjects(messages: readonly TailMessage[], hasGaps: boolean): void {
     const { decoded } = this.#parts.view;
     const seen = new Set<string>();
@@ -157,8 +157,8 @@ export class ChangeHolds {
       const leaseMs = leaseMsFor(decoded, bucket, key);
       if (bucket === undefined || leaseMs === 0) continue;
       if (hasGaps || seen.has(message.subject) || this.#changesLeasedRecord(message)) {
-        for (const held of [key, ...pairedKeys(messages, at)])
-          this.#holds.holdObject(bucket.name, held, this.#holdOn(message.sequence, leaseMs));
+        for (const delayedKey of [key, ...pairedKeys(messages, at)])
+          this.#delays.delayObject(bucket.name, delayedKey, this.#delayOn(message.sequence, leaseMs));
       }
       seen.add(message.subject);
     }
@@ -172,7 +172,7 @@ export class ChangeHolds {
       if (before === undefined || isDeleteMarker(before)) return false;
       return visibleFields(before) !== visibleFields(payload);
     } catch {
-      return true; // a hold is always safe, and reads of the record report what is wrong with it
+      return true; // a delay is always safe, and reads of the record report what is wrong with it
     }
   }
 
@@ -187,14 +187,14 @@ export class ChangeHolds {
     );
   }
 
-  #holdOn(sequence: number, leaseMs: number): Hold {
-    return { sequence, endMs: this.#parts.clock.monotonicMs() + holdMsFor(leaseMs) };
+  #delayOn(sequence: number, leaseMs: number): Delay {
+    return { sequence, endMs: this.#parts.clock.monotonicMs() + delayMsFor(leaseMs) };
   }
 
-  readonly #hasEnded = ({ sequence, endMs }: Hold): boolean =>
+  readonly #hasEnded = ({ sequence, endMs }: Delay): boolean =>
     sequence <= this.#parts.acknowledgements.confirmed || endMs <= this.#parts.clock.monotonicMs();
 
-  async #awaitEnd({ sequence, endMs }: Hold): Promise<void> {
+  async #awaitEnd({ sequence, endMs }: Delay): Promise<void> {
     const { acknowledgements, clock } = this.#parts;
     this.#waits.add(1);
     if (await acknowledgements.reached(sequence, Math.ceil(endMs - clock.monotonicMs()))) return;
@@ -202,14 +202,14 @@ export class ChangeHolds {
     await this.#sleepUntil(endMs);
   }
 
-  /** Without leases, the messages before a commit suffice to show that it needs no hold. */
+  /** Without leases, the messages before a commit suffice to show that it needs no delay. */
   #neededFor(revision: number): number {
     return this.#hasLeases ? revision : revision - 1;
   }
 
   async #reach(revision: number): Promise<void> {
     const { feed, clock } = this.#parts;
-    const endMs = clock.monotonicMs() + holdMsFor(FAST_READ_LIMITS.leaseMsMax);
+    const endMs = clock.monotonicMs() + delayMsFor(FAST_READ_LIMITS.leaseMsMax);
     for (let reached = 0; reached < this.#neededFor(revision);) {
       reached = this.#neededFor(revision);
       // The wait is refused when too many callers are waiting, and ends early when the node closes.
