@@ -1,5 +1,5 @@
 // Stores, reads and lists an object with the Go client.
-// docs/reference/client-examples.md says how to run it.
+// docs/guide/nats-clients.md says how to run it.
 package main
 
 import (

@@ -1,5 +1,5 @@
 // Stores, reads and lists an object with the TypeScript client.
-// docs/reference/client-examples.md says how to run it.
+// docs/guide/nats-clients.md says how to run it.
 
 import { connectStore, S3Error } from 'predastore-client';
 

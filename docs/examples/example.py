@@ -1,6 +1,6 @@
 """Stores, reads and lists an object with plain nats-py.
 
-docs/reference/client-examples.md says how to run it.
+docs/guide/nats-clients.md says how to run it.
 """
 
 import asyncio

@@ -29,7 +29,7 @@ const FAMILIES: Readonly<Record<string, Family>> = {
   's3-access': {
     title: 'access to buckets and objects',
     description:
-      'Bucket policies, public-access blocks, ownership controls and access control lists. docs/reference/policies.md says how they decide together.',
+      'Bucket policies, public-access blocks, ownership controls and access control lists. docs/reference/iam.md says how they decide together.',
     has: (name) => /Policy|PublicAccessBlock|OwnershipControls|Acl$/.test(name),
   },
   's3-admin': {

@@ -14,7 +14,7 @@ export async function renderPages(root: string): Promise<ReadonlyMap<string, str
   const { host, reaper, meta, ...own } = SETTINGS;
   const parts = {
     'docs/reference/configuration.md': { settings: settingLists(own) },
-    'docs/reference/go-settings.md': { settings: settingLists({ host, reaper, meta }) },
+    'docs/reference/spinifex-integration.md': { settings: settingLists({ host, reaper, meta }) },
     'docs/reference/metrics.md': { metrics: await metricList(root) },
     'docs/reference/troubleshooting.md': { findings: findingLists() },
     'docs/reference/s3-compatibility.md': { operations: operationLists() },

@@ -21,8 +21,7 @@ export const FILES_WITH_MODULE_PATHS = [
   'src/net/client/spinifex/store.go',
   'src/net/client/spinifex/store_test.go',
   'docs/examples/example.go',
-  'docs/reference/client-examples.md',
-  'docs/reference/go-client.md',
+  'docs/guide/nats-clients.md',
   'docs/reference/nats-api.md',
 ];
 

@@ -1,5 +1,5 @@
 // Defines two condition keys that give the tags the meaning that they have at Ceph RGW
-// (docs/reference/policies.md).
+// (docs/reference/iam.md).
 //
 // Only the policies of identities and sessions support them, and not as variables. They do not have Ceph's
 // names, because a stored Allow with one of those grants nothing and must not begin to.

@@ -1,5 +1,5 @@
 // The constants that decide how much background work delays clients. `scripts/bench/background-work.ts`
-// measures their effect, and docs/reference/background-work.md states the main ones.
+// measures their effect, and docs/reference/nodes.md states the main ones.
 
 import { MIB } from '../core/limits.ts';
 

@@ -77,7 +77,7 @@ const finding = declareFindings({
   'deletions-held': {
     severity: 'warning',
     meaning:
-      'The store has stopped or delayed its own deletions, because its metadata or its clock may be wrong. Take the step for that cause in docs/reference/background-work.md.',
+      'The store has stopped or delayed its own deletions, because its metadata or its clock may be wrong. Take the step for that cause under "Held deletions" in docs/reference/recovered-data.md.',
     remedy: 'Watch the free space meanwhile.',
   },
   'config-conflict': {

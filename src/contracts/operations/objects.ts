@@ -52,7 +52,7 @@ export const putObject = operation('PutObject', {
   kind: 'upload',
   direct: true,
   about: 'Stores an object under a key, replacing the current one.',
-  support: { remark: 'can also [append](rename-and-append.md#append)' },
+  support: { remark: 'can also [append](#append)' },
   http: 'PUT object',
   action: 's3:PutObject',
   takesBody: true,

@@ -13,7 +13,7 @@ import { TEST_KEYS, TestCluster } from '../../support/cluster.ts';
 import { documentedCommands, pageText } from '../../support/documented-commands.ts';
 import { startNpmRegistry } from '../../support/npm-registry.ts';
 
-const PAGE = 'client-examples.md';
+const PAGE = 'nats-clients.md';
 const ADAPTER = resolve('src/net/client/spinifex');
 const WHEELS = resolve('.cache/nats-py');
 const TIMEOUT_MS = 600_000;

@@ -24,7 +24,7 @@ const LIMIT_MS = 300_000;
 const chromium = findBrowser();
 const hasPrograms = hasMinio && hasMc() && hasMinioPy() && isInstalled('restic', 'version') && chromium;
 
-/** docs/reference/import-identities.md names the first three, and docs/reference/import.md the others. */
+/** docs/reference/import.md names these. */
 const STRICTER_HERE = [
   'dropbox: write with a legal hold',
   'root-audit: shorten a retention',
@@ -121,7 +121,7 @@ function printedBelow(title, output) {
 
   step('step 3 copies the users and keys', async () => {
     await terminal.run(take('3. Copy users and keys'));
-    const [rootKey] = documentedCommands('import-identities.md', 'The root key', 1);
+    const [rootKey] = documentedCommands('import.md', 'The root key', 1);
     await terminal.run('(umask 077 && echo "$AWS_SECRET_ACCESS_KEY" > root-secret)');
     await terminal.run(rootKey.replace('ROOT', minio.accessKeyId));
   });

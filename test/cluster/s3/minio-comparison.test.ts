@@ -1,5 +1,5 @@
 // Sends the same requests to a real MinIO and to a store that was started with MinIO's command. Their answers
-// must differ exactly as docs/reference/minio-differences.md says. MINIO_SEEDS=4,5,6 selects other seeds.
+// must differ exactly as docs/reference/minio.md says. MINIO_SEEDS=4,5,6 selects other seeds.
 
 import { Comparison, listedDifferences, type Dimension } from '../../support/minio-comparison/comparison.ts';
 import { importedPolicies } from '../../support/minio-comparison/imported-policies.ts';

@@ -15,7 +15,7 @@ import { commitAll, copyOfCheckout } from '../../support/checkout-copy.ts';
 
 const GO_MOD = 'src/net/client/go/go.mod';
 const VALUES = 'config/helm/predastore/values.yaml';
-const PAGE = 'docs/reference/go-client.md';
+const PAGE = 'docs/reference/nats-api.md';
 const MOVED = {
   url: 'git+https://git.example.org/Storage/predastore.git',
   image: 'example.org:5000/s3/store',

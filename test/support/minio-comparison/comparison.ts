@@ -5,7 +5,7 @@ import type { SeededChance } from '../seeded-chance.ts';
 import { MINOR_DIFFERENCES } from './minor-differences.ts';
 import type { Store } from './stores.ts';
 
-const PAGE = new URL('../../../docs/reference/minio-differences.md', import.meta.url);
+const PAGE = new URL('../../../docs/reference/minio.md', import.meta.url);
 
 /** The cases of one area. Every seed must reach every difference that the reference lists for the area. */
 export type Dimension = (comparison: Comparison, chance: SeededChance) => Promise<void>;
@@ -14,7 +14,8 @@ const rowOf = (cells: readonly string[]): string => cells.join(' | ').replaceAll
 
 /** Each row has the form `case | MinIO | here`. The heading above a table names its area. */
 export function listedDifferences(): readonly { readonly area: string; readonly row: string }[] {
-  const sections = readFileSync(PAGE, 'utf8').split(/^#+ /m);
+  const [differences] = /^## Remaining differences$.*?(?=^## )/ms.exec(readFileSync(PAGE, 'utf8'))!;
+  const sections = differences.split(/^#+ /m);
   const documented = sections.flatMap((section) => {
     const area = section.slice(0, section.indexOf('\n')).toLowerCase();
     const lines = section.match(/^\|.*/gm) ?? [];

@@ -1,4 +1,4 @@
-// The differences from MinIO that need no action, and that docs/reference/minio-differences.md omits.
+// The differences from MinIO that need no action, and that docs/reference/minio.md omits.
 
 /** By area. Each row has the form `case | MinIO | here`. */
 export const MINOR_DIFFERENCES = {

@@ -131,7 +131,7 @@ const SETTINGS = {
       ),
     },
   ),
-  ceph_account: text('Account that uses the ARNs and policies of Ceph (docs/reference/policies.md).', {
+  ceph_account: text('Account that uses the ARNs and policies of Ceph (docs/reference/iam.md).', {
     check: each(ACCOUNT_ID_PATTERN, 'an account id', 'Write twelve digits in quotes.'),
   }),
   validate_notifications: choice(

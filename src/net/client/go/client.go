@@ -1,5 +1,5 @@
-// Package predastore is a client of Predastore's S3 operations over NATS. docs/reference/go-client.md is its
-// manual, and docs/reference/nats-api.md specifies the protocol.
+// Package predastore is a client of Predastore's S3 operations over NATS. docs/reference/nats-api.md is its
+// manual, and specifies the protocol.
 //
 // Reads are retried. A write is retried only if it is known to have had no effect, or if it has an
 // idempotency key. A Client is safe for concurrent use.

@@ -1,5 +1,5 @@
 // Lists the requests that only MinIO knows and that this store refuses, each with its alternative.
-// docs/reference/minio-extensions.md shows this table, together with the extensions that work.
+// docs/reference/minio.md shows this table, together with the extensions that work.
 
 import type { IncomingHttpHeaders } from 'node:http';
 import type { S3ErrorCode } from '../../../contracts/s3-errors.ts';

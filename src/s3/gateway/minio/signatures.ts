@@ -1,5 +1,5 @@
 // With `[s3] minio_dialect`, accepts the signed requests that MinIO accepts and AWS refuses, if that is
-// harmless. docs/reference/minio-differences.md lists the rest.
+// harmless. docs/reference/minio.md lists the rest.
 //
 // Invariant: no unsigned header selects another operation or object, replaces a signed value, or sets tags,
 // grants, locks or encryption.

@@ -12,7 +12,7 @@ import { NODE_FILES } from '../../../cluster/enrollment/installed-node.ts';
 import { misuse } from '../command.ts';
 import { isNewVolume, type Volume } from './volume-location.ts';
 
-const PAGE = 'docs/reference/minio-setup.md';
+const PAGE = 'docs/reference/minio.md#minios-setup-in-a-container';
 
 export interface Leftover {
   /** The name of a variable or a path. Never a value, which may be a secret. */

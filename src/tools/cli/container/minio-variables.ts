@@ -20,7 +20,7 @@ const EMPTY = /^$/;
 /** MinIO fetches the value from this address. */
 const REMOTE_VALUE = /^env(\+tls)?:\/\//;
 const PREFIX = /^_?MINIO_/;
-const NO_EQUIVALENT = 'see docs/reference/minio-setup.md';
+const NO_EQUIVALENT = 'see docs/reference/minio.md#variables';
 
 const ROWS: readonly Row[] = [
   // Kubernetes sets these for a service whose name begins with "minio".

@@ -7,7 +7,7 @@ export const IMPORT = {
   options: {
     '--from URL': 'S3 endpoint to copy buckets from',
     '--iam FILE': `copy users and keys instead, from the archive of "mc admin cluster iam export";
-- is standard input. See docs/reference/import-identities.md`,
+- is standard input. See docs/reference/import.md`,
     '--root-user NAME': "with --iam: MinIO's root user, so that its service accounts are copied",
     '--dry-run': 'only list the objects, or with --iam the identities, that would change',
     '--config FILE': `configuration of the source, for its buckets, accounts and a key that may read

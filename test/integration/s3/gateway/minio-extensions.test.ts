@@ -272,7 +272,7 @@ test('a bucket named minio keeps its objects, and an admin client never writes i
 });
 
 test('the manual names every refused header, parameter, element and field', () => {
-  const manual = readFileSync('docs/reference/minio-extensions.md', 'utf8');
+  const manual = readFileSync('docs/reference/minio.md', 'utf8');
   const places = ['headers', 'parameters', 'elements', 'formFields', 'stsNames'];
   const names = EXTENSIONS.flatMap((extension) => places.flatMap((place) => extension[place] ?? []));
   expect(names.filter((name) => !manual.includes(name))).toEqual([]);

@@ -1,4 +1,4 @@
-// The container adopts, refuses or logs each part of MinIO's setup (docs/reference/minio-setup.md).
+// The container adopts, refuses or logs each part of MinIO's setup (docs/reference/minio.md).
 
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -52,8 +52,8 @@ if (!hasGo) process.stderr.write('SKIPPED: the Go module needs Go 1.25 and `make
     `package main\nimport ("fmt"; "${path}")\nfunc main() { fmt.Print(${value}) }`;
 
   test('a program that depends on the client only through a library builds from the proxy', async () => {
-    const [commands] = documentedCommands('go-client.md', 'Adding the module', 1);
-    const [importLine] = /^import .*$/m.exec(pageText('go-client.md'));
+    const [commands] = documentedCommands('nats-api.md', 'Adding the module', 1);
+    const [importLine] = /^import predastore .*$/m.exec(pageText('nats-api.md'));
     const variables = { ...emptyCache(), GOPROXY: cachedModules, RELEASE: join(work, 'release') };
     writeModule(
       'library',
@@ -76,7 +76,7 @@ if (!hasGo) process.stderr.write('SKIPPED: the Go module needs Go 1.25 and `make
   }, 300_000);
 
   test('a program still imports a checkout as "predastore", as with earlier releases', async () => {
-    const [commands] = documentedCommands('go-client.md', 'From a checkout', 1);
+    const [commands] = documentedCommands('nats-api.md', 'From a checkout', 1);
     writeModule('earlier', printing('predastore', 'predastore.ErrNoSuchKey.(*predastore.Error).Code'));
 
     expect(commands).toContain('-require predastore@v0.0.0 -replace predastore=');
