@@ -1,6 +1,6 @@
 // Fills, empties and overwrites small disks, and prints one line for each row. Exits with 1 if a row
 // misses its requirement. Each run has its own namespaces, so several can run side by side.
-// docs/internals/benchmarks-faults.md describes the method.
+// docs/internals/benchmarks.md describes the method.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,6 +1,6 @@
 // Measures one node of a three-node cluster under slow, flooding and aborting clients, and prints each figure
 // beside its requirement as a Markdown table. Exits with 1 if a requirement is missed.
-// docs/internals/benchmarks-faults.md describes the method.
+// docs/internals/benchmarks.md describes the method.
 
 import { randomInt } from 'node:crypto';
 import { tmpdir } from 'node:os';

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Measures three nodes on slow links and disks (docs/internals/benchmarks-faults.md). --help lists the options.
+# Measures three nodes on slow links and disks (docs/internals/benchmarks.md). --help lists the options.
 #
 # The code is in test/support/perturbation/. It runs in namespaces that reach no other host and end with this script.
 set -eu

@@ -103,7 +103,6 @@ function onHost(commands) {
 function testOperation() {
   test('the extra file takes effect', async () => {
     await run(OPERATION, '');
-    await run(OPERATION, 'Upgrade from 0.6.0');
     await run(OPERATION, 'Settings');
 
     expect(await acceptsConnections(HOST_ADDRESS, 8081)).toBe(true);

@@ -11,14 +11,7 @@ const PAGES = [
     .map((name) => `docs/${name}`),
 ];
 const FORMATS = 'docs/formats.md';
-const CHANGELOG = 'docs/changelog.md';
-const HISTORY = [
-  CHANGELOG,
-  'docs/changelog-programs.md',
-  'docs/changelog-0.8.md',
-  'docs/changelog-earlier.md',
-  'docs/earlier-releases.md',
-];
+const HISTORY = ['docs/changelog.md', 'docs/advisories.md'];
 const TROUBLESHOOTING = 'docs/reference/troubleshooting.md';
 /** The abbreviated hash of a commit has both digits and letters. So has the name of one algorithm. */
 const COMMIT = /(?<![\w-])(?!ed25519|\d{7}|[a-f]{7})[0-9a-f]{7}(?![\w-])/;
