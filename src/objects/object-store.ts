@@ -71,6 +71,17 @@ export interface Replica {
   readonly sources?: NonNullable<ObjectRecord['sources']>;
 }
 
+/** Authorizes a request again before each try of its commit. If that throws, nothing is committed. */
+export interface DeferredAccess {
+  /** Passes the request's barrier first. */
+  confirm(): Promise<void>;
+  /**
+   * May skip the barrier, and then returns a stream sequence: the request is confirmed only if the stream
+   * still ends there at the commit.
+   */
+  confirmWithCommit(): Promise<number | undefined>;
+}
+
 export interface PutRequest extends ObjectLocator, Requested {
   readonly conditions: Conditions;
   /** Lower-case content headers that are kept with the object. */
@@ -82,23 +93,16 @@ export interface PutRequest extends ObjectLocator, Requested {
   readonly note?: EventNote | undefined;
   /** Encrypts the body. Readers must supply the same key. */
   readonly customerKey?: CustomerKey;
-  /** The body is that of these blobs, which the write releases. It fails rather than protect it less. */
-  readonly rewrites?: ObjectRecord['blobs'];
-  /** The outcome is `conflict` unless the current object has this fingerprint (commit/rewrite-source.ts). */
-  readonly onlyOver?: string | undefined;
-  /** Changes the record before its commit. The record in the shards keeps the digests of their bytes. */
-  readonly amend?: (record: ObjectRecord) => ObjectRecord;
+  /** A copy keeps these of its source. The record in the shards keeps the digests of their bytes. */
+  readonly inherited?: Pick<ObjectRecord, 'etag' | 'checksums' | 'parts'>;
   /** A version from another store, which keeps its version id and time. */
   readonly replica?: Replica;
   /** A checksum to compute and keep even when the sender does not announce it. */
   readonly checksum?: DigestAlgorithm;
-  /**
-   * Called before each try of the commit. If it throws, nothing is committed. With `mayDefer` it may return a
-   * stream sequence: the request is then confirmed only if the stream still ends there.
-   */
-  readonly confirm?: ((mayDefer: boolean) => Promise<number | undefined>) | undefined;
-  /** The write fails with this error unless the bucket is unversioned at its commit. */
-  readonly errorIfVersioned?: (() => Error) | undefined;
+  /** Set if the caller was authorized on a view that may have been outdated. */
+  readonly deferredAccess?: DeferredAccess | undefined;
+  /** An append creates the object. The outcome is `versioned` if the bucket has versioning at the commit. */
+  readonly beginsAppends?: boolean;
   /** Nothing is committed once this watch has seen its mark. */
   readonly cancellation?: WriteWatch | undefined;
   readonly requestId: string;
@@ -119,6 +123,8 @@ export type PutOutcome =
   /** If-Match on a key that does not exist. */
   | { readonly kind: 'no-such-key' }
   | { readonly kind: 'no-such-bucket' }
+  /** Only for an append. */
+  | { readonly kind: 'versioned' }
   /** Concurrent writes kept changing the object, so the precondition could not be evaluated. */
   | { readonly kind: 'conflict' };
 

@@ -50,7 +50,7 @@ export function isQuotaRefusal(error: unknown): boolean {
 /** Runs `write` with room reserved for its body, so that a body that does not fit is never read. */
 export function withRoomForObject<T>(
   context: ObjectContext,
-  request: Pick<PutRequest, 'bucket' | 'key' | 'replica' | 'confirm'>,
+  request: Pick<PutRequest, 'bucket' | 'key' | 'replica' | 'deferredAccess'>,
   size: number,
   write: (reservation?: Reservation) => Promise<T>,
 ): Promise<T> {
@@ -59,7 +59,7 @@ export function withRoomForObject<T>(
   const record = { size, ...replicaOf(context, request) };
   const reserving = quotas.reserve(objectWrite(context, request, record)).catch(async (error: unknown) => {
     // The caller may have been authorized on an outdated view, and must not learn of the quota in that case.
-    if (isQuotaRefusal(error)) await request.confirm?.(false);
+    if (isQuotaRefusal(error)) await request.deferredAccess?.confirm();
     throw error;
   });
   return holding(reserving, write);

@@ -6,6 +6,7 @@
 // moved. A copy onto itself commits only over the object that it read (commit/rewrite-source.ts), whether or
 // not it moves data. If another request has changed the object, the copy starts again.
 
+import { assert } from '../../base/core/assert.ts';
 import { createDigest } from '../../base/platform/digests.ts';
 import { journalMissing, missingShardsOf } from '../write/after-write.ts';
 import {
@@ -27,6 +28,7 @@ import { releaseBody, type DigestAlgorithm } from '../../base/core/body.ts';
 import type { CopyOutcome, CopyRequest, CopySource, SourceRefusal } from '../multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import { putObject } from '../write/put-object.ts';
+import { rewriteObject } from './rewrite-object.ts';
 import type { PutRequest } from '../object-store.ts';
 import { CrcCombination, isCrcAlgorithm } from '../../base/core/crc-combine.ts';
 import { wantedLayout } from '../../storage/placement/wanted-layout.ts';
@@ -148,7 +150,7 @@ function copyOf(
   // fields.
   const { v, size, etag, headers, meta, blobs } = source;
   const checksums = lacks(source, request.checksum) ? computed?.checksums : inheritedChecksums(source);
-  const parts = partsOfCopy(source, checksums);
+  const parts = partsOfCopy(source, algorithmOf(checksums));
   const tags = request.tags ?? source.tags;
   return {
     v,
@@ -228,25 +230,36 @@ async function tryToCopyThrough(
   if (opened.kind !== 'open') return opened;
   const body = { ...opened.body, announced: [], claims: () => [] };
   // Only with versioning enabled does the source remain, as a noncurrent version.
-  const isRewrite =
+  const releasesSource =
     isOntoItself(request, request.source) && versioningOf(context, request.bucket) !== 'Enabled';
-  const rewrite = isRewrite && { rewrites: opened.record.blobs };
-  const like = keepsEtag && { amend: (record: ObjectRecord) => likeSource(request, opened.record, record) };
-  const onlyOver = requiredFingerprint(context, request, request.source, opened);
-  const write = { ...putOf(request, opened.record), ...rewrite, ...like, onlyOver };
-  const put = putObject(context, write, body, signal);
-  const outcome = await put.finally(() => releaseBody(opened.body));
-  if (outcome.kind === 'conflict' && onlyOver !== undefined) return { kind: 'source-changed' };
+  const released = releasesSource ? opened.record.blobs : undefined;
+  const fingerprint = requiredFingerprint(context, request, request.source, opened);
+  const inherited = keepsEtag && { inherited: inheritedFrom(request, opened.record) };
+  const write = { ...putOf(request, opened.record), ...inherited };
+  const writing =
+    released === undefined && fingerprint === undefined
+      ? putObject(context, write, body, signal)
+      : rewriteObject(context, write, { body, signal, released, fingerprint });
+  const outcome = await writing.finally(() => releaseBody(opened.body));
+  assert(outcome.kind !== 'versioned', 'a copy is no append');
+  if (outcome.kind === 'conflict' && fingerprint !== undefined) return { kind: 'source-changed' };
   if (outcome.kind !== 'stored') return outcome;
   const { record, missingShards } = outcome;
   return { kind: 'copied', record, source: opened.record, missingShards };
 }
 
-/** Gives a copy that has its own bytes the ETag, checksums and parts that a copy by reference has. */
-function likeSource(request: CopyRequest, source: ObjectRecord, stored: ObjectRecord): ObjectRecord {
-  const checksums = lacks(source, request.checksum) ? stored.checksums : inheritedChecksums(source);
-  const parts = partsOfCopy(source, checksums);
-  return { ...stored, etag: source.etag, ...(checksums && { checksums }), ...(parts && { parts }) };
+/**
+ * Gives a copy that has its own bytes the ETag, checksums and parts that a copy by reference has. A checksum
+ * that the source lacks is computed with the copy.
+ */
+function inheritedFrom(
+  { checksum }: CopyRequest,
+  source: ObjectRecord,
+): NonNullable<PutRequest['inherited']> {
+  const isComputed = lacks(source, checksum);
+  const checksums = isComputed ? undefined : inheritedChecksums(source);
+  const parts = partsOfCopy(source, isComputed ? checksum : algorithmOf(checksums));
+  return { etag: source.etag, ...(checksums && { checksums }), ...(parts && { parts }) };
 }
 
 function putOf(request: CopyRequest, source: ObjectRecord): PutRequest {
@@ -294,9 +307,9 @@ function hasFullChecksum(checksums: Checksums, algorithm: DigestAlgorithm): bool
   return checksums?.[algorithm]?.includes('-') === false;
 }
 
-/** The parts of a copy with `checksums`. A part's checksum is always of the object's algorithm. */
-function partsOfCopy(source: ObjectRecord, checksums: Checksums): ObjectRecord['parts'] {
-  if (algorithmOf(checksums) === algorithmOf(source.checksums)) return source.parts;
+/** The parts of a copy whose checksum is of `algorithm`. A part's checksum must be of the same one. */
+function partsOfCopy(source: ObjectRecord, algorithm: DigestAlgorithm | undefined): ObjectRecord['parts'] {
+  if (algorithm === algorithmOf(source.checksums)) return source.parts;
   return source.parts?.map(({ number, size }) => ({ number, size }));
 }
 

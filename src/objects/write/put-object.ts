@@ -4,6 +4,10 @@
 // commit, readers see the old object. If anything fails before it, the new shards are deleted and the old
 // object is untouched.
 //
+// The steps follow in the order of this file: check the preconditions and reserve room (`writeObject`), store
+// the shards (`storeShards`), check again (`checkPut`), and commit (`commitStoredBody`). A copy onto its own
+// key takes the same steps with another check (copy/rewrite-object.ts).
+//
 // Invariant: a write commits only under the versioning state that its shards record, because a recovery
 // learns from them whether it is the `null` version. If that state changes first, the body is stored again.
 
@@ -36,11 +40,8 @@ import { addressOf } from '../read/find-record.ts';
 import { openRange } from '../read/open-range.ts';
 import { retryWhileRaced } from '../commit/retry-commit.ts';
 import { isQuotaRefusal, withRoomForObject } from '../commit/within-quota.ts';
-import { keepsProtection, protectionError } from '../commit/rewrite-protection.ts';
-import { fingerprintOf } from '../commit/rewrite-source.ts';
 import { withPendingWrite, type PendingWrite } from './pending-write.ts';
 import { checksumsOf, storeBody, type StoredBody } from './store-body.ts';
-import { haveSameOrigins } from '../../contracts/blob-origin.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { releaseBody, type IncomingBody } from '../../base/core/body.ts';
 import { isoTimeMs } from '../../base/core/time-text.ts';
@@ -51,54 +52,65 @@ import type { PutOutcome, PutRequest } from '../object-store.ts';
 /** How often one body is stored while the versioning state of its bucket keeps changing. */
 const ATTEMPTS_MAX = 3;
 
-export async function putObject(
+interface Write {
+  readonly body: IncomingBody;
+  readonly signal: AbortSignal;
+  /**
+   * Decides before each try whether `record` may be committed, and over which one. `early` is the decision
+   * from before the body was stored. Only the first try has it.
+   */
+  readonly check: (record: ObjectRecord, early: CommitBasis | undefined) => Promise<CommitDecision>;
+}
+
+interface Attempt extends Write {
+  readonly keyRecord: ObjectRecord['customerKey'];
+  readonly cipher: ObjectCipher | undefined;
+  readonly reservation: Reservation | undefined;
+  /** The decision from before the body was stored. Only the first attempt has it. */
+  readonly early: CommitBasis | undefined;
+  readonly number: number;
+}
+
+export function putObject(
   context: ObjectContext,
   request: PutRequest,
   body: IncomingBody,
   signal: AbortSignal,
 ): Promise<PutOutcome> {
-  const before = unconditional(request.conditions)
-    ? UNCONDITIONAL
-    : await checkPreconditions(context, request);
-  if (before.kind === 'refused') return { kind: before.verdict };
+  const check: Write['check'] = (_record, early) => checkPut(context, request, early);
+  return writeObject(context, request, { body, signal, check });
+}
+
+export async function writeObject(
+  context: ObjectContext,
+  request: PutRequest,
+  { body, signal, check }: Write,
+): Promise<PutOutcome> {
+  const early = await checkPreconditions(context, request);
+  if (early.kind === 'refused') return { kind: early.verdict };
   const { customerKey } = request;
   const keyRecord = customerKey && newKeyRecord(context.random, customerKey);
   const cipher = unlock(keyRecord, customerKey);
   assert(!isKeyRefusal(cipher), 'a key fits the record that was made of it');
   return withRoomForObject(context, request, body.lengthBytes, (reservation) =>
-    storeAndCommit(context, request, { body, signal, keyRecord, cipher, reservation, before, number: 1 }),
+    tryToWrite(context, request, { body, signal, check, keyRecord, cipher, reservation, early, number: 1 }),
   );
 }
 
-interface Attempt {
-  readonly body: IncomingBody;
-  readonly signal: AbortSignal;
-  readonly keyRecord: ObjectRecord['customerKey'];
-  readonly cipher: ObjectCipher | undefined;
-  readonly reservation: Reservation | undefined;
-  /** The decision from before the body was stored. Only the first attempt has it. */
-  readonly before: CommitBasis | undefined;
-  readonly number: number;
-}
-
-function storeAndCommit(context: ObjectContext, request: PutRequest, attempt: Attempt): Promise<PutOutcome> {
-  const { signal, reservation, before } = attempt;
+function tryToWrite(context: ObjectContext, request: PutRequest, attempt: Attempt): Promise<PutOutcome> {
   return withPendingWrite(context.metadata, async (pending): Promise<PutOutcome> => {
     pending.cancellation = request.cancellation;
-    const { record, nearFull, overflow } = await store(context, request, attempt, pending);
+    const { record: stored, nearFull, overflow } = await storeShards(context, request, attempt, pending);
     // A caller that has gone may have written the key again elsewhere.
-    signal.throwIfAborted();
+    attempt.signal.throwIfAborted();
+    const { inherited } = request;
+    const record = withoutDefaultRetention(request, inherited ? { ...stored, ...inherited } : stored);
     // If this throws, the commit may have taken place. Either way the orphan collector gets the shards.
-    const outcome = await commit(
-      context,
-      request,
-      { record: withoutDefaultRetention(request, request.amend?.(record) ?? record), pending, reservation },
-      before,
-    );
+    const outcome = await commitStoredBody(context, request, attempt, { record, pending });
     if (outcome.kind === 'versioning-changed')
-      return storeAgain(context, request, attempt, record).finally(outcome.dropShards);
+      return storeAgain(context, request, attempt, stored).finally(outcome.dropShards);
     if (outcome.kind !== 'committed') return outcome;
-    journalMissing(context, request, record.blobs);
+    journalMissing(context, request, stored.blobs);
     return {
       kind: 'stored',
       record: outcome.record,
@@ -109,27 +121,7 @@ function storeAndCommit(context: ObjectContext, request: PutRequest, attempt: At
   });
 }
 
-/** The client cannot send the body a second time, so it is read from the shards of the last attempt. */
-async function storeAgain(
-  context: ObjectContext,
-  request: PutRequest,
-  last: Attempt,
-  { blobs, size }: ObjectRecord,
-): Promise<PutOutcome> {
-  if (last.number === ATTEMPTS_MAX) throw new ContentionError('the versioning of the bucket');
-  const opened = await openRange(context, blobs, { start: 0, end: size });
-  if (opened.kind === 'gone')
-    throw new PredastoreError('shards-unavailable', 'the shards of the upload are gone; write again');
-  const stored = opened.read(last.cipher);
-  const { announced, skipsMd5 = false } = last.body;
-  const claims = last.body.claims();
-  const body = { lengthBytes: size, bytes: stored.bytes, announced, skipsMd5, claims: () => claims };
-  const bucket = viewed(context, request.bucket) ?? request.bucket;
-  const next = { ...last, body, before: undefined, number: last.number + 1 };
-  return storeAndCommit(context, { ...request, bucket }, next).finally(() => releaseBody(stored));
-}
-
-function store(
+function storeShards(
   context: ObjectContext,
   request: PutRequest,
   { body, signal, keyRecord, cipher }: Attempt,
@@ -198,63 +190,68 @@ function withoutDefaultRetention(request: PutRequest, record: ObjectRecord): Obj
   return rest;
 }
 
-type Committed = CommitResult & { readonly kind: 'committed' };
-
-interface VersioningChanged {
-  readonly kind: 'versioning-changed';
-  readonly dropShards: () => void;
-}
-
-interface Uncommitted {
-  readonly record: ObjectRecord;
-  readonly pending: PendingWrite;
-  readonly reservation: Reservation | undefined;
-}
-
-/** Removes the shards if the commit is refused and no record can have named them. */
-async function commit(
+async function checkPut(
   context: ObjectContext,
   request: PutRequest,
-  { record, pending, reservation }: Uncommitted,
-  first: CommitBasis | undefined,
-): Promise<Exclude<PutOutcome, { readonly kind: 'stored' }> | Committed | VersioningChanged> {
-  const { errorIfVersioned } = request;
+  early: CommitBasis | undefined,
+): Promise<CommitDecision> {
+  const { deferredAccess, conditions } = request;
+  if (deferredAccess === undefined) return early ?? checkPreconditions(context, request);
+  if (versioningOf(context, request.bucket) !== undefined || !unconditional(conditions)) {
+    // A new version needs the current one. Reading it first also passes the barrier that `confirm` needs.
+    const current = await context.metadata.objects.get(addressOf(request));
+    await deferredAccess.confirm();
+    return checkPreconditionsOn(conditions, current);
+  }
+  if (early !== undefined) return { asOf: await deferredAccess.confirmWithCommit(), ...UNCONDITIONAL };
+  await deferredAccess.confirm();
+  return UNCONDITIONAL;
+}
+
+type Ending =
+  | Exclude<PutOutcome, { readonly kind: 'stored' }>
+  | (CommitResult & { readonly kind: 'committed' })
+  | { readonly kind: 'versioning-changed'; readonly dropShards: () => void };
+
+/** Removes the shards if the commit is refused and no record can have named them. */
+async function commitStoredBody(
+  context: ObjectContext,
+  request: PutRequest,
+  { check, early, reservation }: Attempt,
+  { record, pending }: { readonly record: ObjectRecord; readonly pending: PendingWrite },
+): Promise<Ending> {
   const isVersioned = (): boolean => versioningOf(context, request.bucket) !== undefined;
+  const isRefusedAppend = (): boolean => request.beginsAppends === true && isVersioned();
   const isOutdated = (): boolean => hasOutdatedVersioning(context, request, record);
-  const condition = (): boolean =>
-    pending.isIntact() && !isOutdated() && (errorIfVersioned === undefined || !isVersioned());
+  const condition = (): boolean => pending.isIntact() && !isOutdated() && !isRefusedAppend();
   const target = { condition, reservation, ...request };
-  let isFirstTry = true;
   // A versioned commit is a batch. A single NATS server that loses power can keep a part of it, including the
   // new record, and that is reported as a lost race. The orphan collector then decides about the shards.
   let mayBeStored = false;
   const dropUnlessStored = (): void => {
     if (!mayBeStored) dropBlobs(context, record.blobs);
   };
+  let tries = 0;
+  const checkAndCommit = async (): Promise<Ending | CommitResult> => {
+    tries += 1;
+    const decision = await check(record, tries === 1 ? early : undefined).catch((error: unknown) => {
+      dropUnlessStored();
+      throw error;
+    });
+    if (decision.kind === 'refused') return { kind: decision.verdict };
+    pending.requireIntact();
+    if (isRefusedAppend()) return { kind: 'versioned' };
+    if (isOutdated()) return { kind: 'versioning-changed', dropShards: dropUnlessStored };
+    const wasVersioned = isVersioned();
+    const result = await tryCommit(context, target, record, decision).catch((error: unknown) => {
+      if (isQuotaRefusal(error)) dropUnlessStored();
+      throw error;
+    });
+    mayBeStored ||= wasVersioned || isVersioned();
+    return result;
+  };
   const outcome = await runSerialized(context, request, () =>
-    retryWhileRaced(context, request.conditions, async () => {
-      const decision = await decide(context, request, record, isFirstTry ? first : undefined).catch(
-        (error: unknown) => {
-          dropUnlessStored();
-          throw error;
-        },
-      );
-      isFirstTry = false;
-      if (decision.kind === 'refused') return { kind: decision.verdict };
-      pending.requireIntact();
-      const wasVersioned = isVersioned();
-      if (wasVersioned && errorIfVersioned !== undefined) {
-        dropUnlessStored();
-        throw errorIfVersioned();
-      }
-      if (isOutdated()) return { kind: 'versioning-changed', dropShards: dropUnlessStored } as const;
-      const ending = await tryCommit(context, target, record, decision).catch((error: unknown) => {
-        if (isQuotaRefusal(error)) dropUnlessStored();
-        throw error;
-      });
-      mayBeStored ||= wasVersioned || isVersioned();
-      return ending;
-    }),
+    retryWhileRaced<Ending>(context, request.conditions, checkAndCommit),
   );
   if (outcome.kind === 'versioning-changed') return outcome;
   // If the bucket was deleted, the record existed for a moment and a copy may name its blobs. The reclaim
@@ -263,53 +260,22 @@ async function commit(
   return outcome;
 }
 
-/** `first` is the decision from before the body was stored. Only the first try has it. */
-async function decide(
+/** The client cannot send the body a second time, so it is read from the shards of the last attempt. */
+async function storeAgain(
   context: ObjectContext,
   request: PutRequest,
-  record: ObjectRecord,
-  first: CommitBasis | undefined,
-): Promise<CommitDecision> {
-  const { confirm, conditions, rewrites, onlyOver } = request;
-  if (rewrites !== undefined || onlyOver !== undefined) return decideRewrite(context, request, record);
-  if (confirm === undefined) return first ?? checkPreconditions(context, request);
-  // A new version needs the current one. Reading it first also passes the barrier that `confirm` needs.
-  let decision: CommitDecision = UNCONDITIONAL;
-  if (versioningOf(context, request.bucket) !== undefined || !unconditional(conditions))
-    decision = checkPreconditionsOn(conditions, await context.metadata.objects.get(addressOf(request)));
-  const mayDefer = first !== undefined && decision.kind === 'go' && decision.expected === 'any';
-  const asOf = await confirm(mayDefer);
-  return decision.kind === 'go' ? { asOf, ...decision } : decision;
-}
-
-/** During the copy, a client may have changed the object, and repair may have completed its blobs. */
-async function decideRewrite(
-  context: ObjectContext,
-  request: PutRequest,
-  { storageClass, blobs }: ObjectRecord,
-): Promise<CommitDecision> {
-  const { rewrites: copied, onlyOver } = request;
-  const current = await context.metadata.objects.get(addressOf(request));
-  if (onlyOver !== undefined && !mayRewrite(current?.record, onlyOver, blobs))
-    return { kind: 'refused', verdict: 'conflict' };
-  if (copied !== undefined) {
-    const replaced =
-      current !== undefined && haveSameOrigins(current.record.blobs, copied) ? current.record.blobs : copied;
-    if (!keepsProtection(context, { replaced, storageClass, blobs })) throw protectionError();
-  }
-  return checkPreconditionsOn(request.conditions, current);
-}
-
-/**
- * The current record may be that of an earlier try, whose batch was stored in part and reported as a lost
- * race (see `commit`). That is no change by another request.
- */
-function mayRewrite(
-  current: ObjectRecord | undefined,
-  fingerprint: string,
-  written: ObjectRecord['blobs'],
-): boolean {
-  if (current === undefined) return false;
-  const isOwn = written.length > 0 && haveSameOrigins(current.blobs, written);
-  return isOwn || fingerprintOf(current) === fingerprint;
+  last: Attempt,
+  { blobs, size }: ObjectRecord,
+): Promise<PutOutcome> {
+  if (last.number === ATTEMPTS_MAX) throw new ContentionError('the versioning of the bucket');
+  const opened = await openRange(context, blobs, { start: 0, end: size });
+  if (opened.kind === 'gone')
+    throw new PredastoreError('shards-unavailable', 'the shards of the upload are gone; write again');
+  const stored = opened.read(last.cipher);
+  const { announced, skipsMd5 = false } = last.body;
+  const claims = last.body.claims();
+  const body = { lengthBytes: size, bytes: stored.bytes, announced, skipsMd5, claims: () => claims };
+  const bucket = viewed(context, request.bucket) ?? request.bucket;
+  const next = { ...last, body, early: undefined, number: last.number + 1 };
+  return tryToWrite(context, { ...request, bucket }, next).finally(() => releaseBody(stored));
 }

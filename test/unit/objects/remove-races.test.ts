@@ -44,7 +44,11 @@ test('a legal hold that comes in the meantime keeps an archived version', async 
 function putIfMatch(bench: ObjectBench, confirm?: () => Promise<undefined>) {
   const conditions = { ifMatch: bench.record('key')!.etag };
   const request = { ...bench.at('key'), conditions, headers: {}, meta: {}, requestId: bench.requestId() };
-  return bench.objects.put({ ...request, confirm }, bodyOf(Buffer.from('new')), bench.signal);
+  return bench.objects.put(
+    { ...request, deferredAccess: confirm && { confirm } },
+    bodyOf(Buffer.from('new')),
+    bench.signal,
+  );
 }
 
 test.each(['precondition-failed', 'denied'])(

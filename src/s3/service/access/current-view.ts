@@ -7,8 +7,30 @@
 //     key changed meanwhile, the answer is discarded and the read is repeated.
 //   - A read of a write-once key may rely on a recent barrier instead (../fast-reads/leased-reads.ts).
 //   - A small PutObject passes it between storing and committing the body, or with its commit
-//     (../objects/put-object.ts).
+//     (../objects/deferred-barrier.ts).
 //   - An admin call passes it first, unless no record in the metadata can revoke its caller.
+//
+// A barrier is passed when a proof names a sequence that covers everything acknowledged before the request
+// began, and the view has reached it. The first row that applies gives the proof. Paths are below metadata/.
+//
+//   proof         when it applies                                              where
+//   ------------  -----------------------------------------------------------  ----------------------
+//   lease         GET or HEAD of a key that its bucket or the cluster leases,  leases/read-lease.ts
+//                 while the node's last barrier is younger than the lease.
+//                 Only a success counts. Changes wait for the lease instead.
+//   own commit    A small, unconditional PUT to an unversioned bucket, while   log/shared-barriers.ts
+//                 this node is the only writer of a replicated stream.
+//   shared        This node has sent a query since the request began, or, to   log/shared-barriers.ts
+//                 a replicated stream, a commit or a guard.
+//   peer proof    At most five members, which all answer quickly, while a      log/peer-proof.ts
+//                 recent leader proof has passed.
+//   leader proof  Otherwise. The leader names the end of the stream, and a     log/stream-extent.ts
+//                 quorum confirms that it still leads.
+//   append        The leader proof is unavailable, so the node appends an      log/stream-extent.ts
+//                 empty message.
+//
+// A GET may open its shards during the barrier (objects/read/get-object.ts). That proves nothing: they are
+// used only if the record is the same afterwards.
 
 import type {
   CallContext,

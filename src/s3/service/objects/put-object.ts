@@ -1,9 +1,5 @@
-// Handles PutObject.
-//
-// A dedicated metadata barrier would be a large part of the cost of a small PUT. A small PUT is therefore
-// authorized twice: first against the local view as it is, and again after its barrier, before the commit. By
-// then another request's commit has usually served as that barrier. While this node is the only writer, the
-// PUT's own commit serves, because it is conditional on the stream ending where the view does.
+// Handles PutObject: checks and authorizes the request, passes it to the object store, and words the reply.
+// A small PUT is authorized a second time before its commit; deferred-barrier.ts says why.
 
 import { isDeepStrictEqual } from 'node:util';
 import type { WriteWatch } from '../../../metadata/records/commits.ts';
@@ -13,19 +9,17 @@ import type { AclRecord, BucketRecord, ObjectProperties, ObjectRecord } from '..
 import { appendInVersionedBucket } from '../../../contracts/refusal-reasons.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import type { IncomingBody } from '../../../base/core/body.ts';
-import { whenResolved, type MaybePromise } from '../../../base/core/maybe-promise.ts';
 import { PUT_BYTES_MAX } from '../../../base/core/limits.ts';
 import type { PutOutcome, PutRequest } from '../../../objects/object-store.ts';
 import { missingShardsOf } from '../../../objects/write/after-write.ts';
-import { settled } from '../../../base/platform/task.ts';
 import { newObjectAcl } from '../acl/access-lists.ts';
 import { authorizeBucket, noSuchBucket } from '../access/access.ts';
-import { defersBarrier, isRefusal } from '../access/current-view.ts';
+import { defersBarrier } from '../access/current-view.ts';
 import { requirePayer } from '../access/guards.ts';
 import { conditionsOf, quoted, preconditionFailed } from '../reading/object-reading.ts';
 import { encryptionOf } from '../encryption/customer-key.ts';
 import { contextOf, writeEncryptionOf, type WriteEncryption } from '../encryption/kms.ts';
-import { definedFields, type LocalView, type ServiceParts, type TypedHandler } from '../handler.ts';
+import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
 import { eventCallerOf } from '../event-caller.ts';
 import {
@@ -39,6 +33,7 @@ import { earliestRetentionMs, replicaIn } from '../replication/replica.ts';
 import { taggingOf } from '../tagging/tags.ts';
 import { writtenVersionOf } from '../versioning/version-id.ts';
 import { checksumFieldsOf, withClaims, type BodyClaims } from './checksums.ts';
+import { DeferredBarrier } from './deferred-barrier.ts';
 import { withMd5Choice } from './skip-md5.ts';
 import { classOfWrite, requestedProperties, requireKey, noSuchKey, contentOf } from './object-headers.ts';
 
@@ -63,15 +58,15 @@ export function putObject(parts: ServiceParts): TypedHandler<'PutObject'> {
   let running = 0;
   return async (request, call) => {
     const { writeToken, cancels } = call.context;
-    const barrier = defersBarrier(call) ? parts.view.barrier() : undefined;
+    const barrier = defersBarrier(call)
+      ? new DeferredBarrier(parts.view.barrier(), running === 0)
+      : undefined;
     running += 1;
     try {
-      const needsQuery = barrier !== undefined && running === 1 && !barrier.isSoleWriter();
-      const own = needsQuery ? started(barrier) : barrier;
       if (writeToken === undefined || cancels !== undefined)
-        return await put(parts, request, call, { barrier: own });
+        return await put(parts, request, call, { barrier });
       return await parts.writeTokens.run(writeToken, (cancellation) =>
-        put(parts, request, call, { barrier: own, cancellation }),
+        put(parts, request, call, { barrier, cancellation }),
       );
     } finally {
       running -= 1;
@@ -79,18 +74,10 @@ export function putObject(parts: ServiceParts): TypedHandler<'PutObject'> {
   };
 }
 
-type Barrier = ReturnType<LocalView['barrier']>;
-
 interface CommitChecks {
-  readonly barrier: Barrier | undefined;
+  /** Undefined if the request has passed its barrier. */
+  readonly barrier: DeferredBarrier | undefined;
   readonly cancellation?: WriteWatch;
-}
-
-/** A lone PUT cannot use another commit as its barrier, so it starts one during the shard writes. */
-function started(barrier: Barrier): Barrier {
-  const passing = (async (): Promise<void> => barrier.pass())();
-  settled(passing, 'a PUT that fails earlier does not wait for its barrier');
-  return { pass: () => passing, isSoleWriter: () => false, probableEnd: () => undefined };
 }
 
 async function put(
@@ -107,12 +94,12 @@ async function put(
   const replicaHeader = request.ReplicaVersionId ?? request.ImportedAs;
   const lock = requestedLock(request, earliestRetentionMs(parts, replicaHeader));
   const asked = { request, body, lock };
-  const admitted = admitOnAnyView(() => admit(parts, call, asked), barrier);
-  const admission = admitted instanceof Promise ? await admitted : admitted;
-  const admitAgain = (): MaybePromise<void> =>
-    whenResolved(requirePayer(parts, call), () =>
-      whenResolved(admit(parts, call, asked), (now) => requireSame(admission, now)),
-    );
+  const authorize = (): Promise<Admission> => admit(parts, call, asked);
+  const admission = await (barrier === undefined ? authorize() : barrier.authorizeEarly(authorize));
+  const deferredAccess = barrier?.authorizeAtCommit(async () => {
+    await requirePayer(parts, call);
+    requireSame(admission, await authorize());
+  });
   const { bucket, key, acl } = admission;
   const replica =
     replicaHeader === undefined ? {} : await replicaIn(parts, call, request, 's3:ReplicateObject');
@@ -135,8 +122,8 @@ async function put(
     caller: await eventCallerOf(parts, call),
     ...replica,
     ...(key.customerKey && { customerKey: key.customerKey }),
-    confirm: barrier && ((mayDefer: boolean) => confirm(barrier, admitAgain, mayDefer)),
-    errorIfVersioned: request.WriteOffsetBytes === undefined ? undefined : appendInVersionedBucket,
+    deferredAccess,
+    beginsAppends: request.WriteOffsetBytes !== undefined,
     cancellation,
     requestId,
   };
@@ -144,6 +131,7 @@ async function put(
   const outcome = await (cancels === undefined
     ? parts.objects.put(write, body, call.signal)
     : cancel(parts, cancels, write, body));
+  if (outcome.kind === 'versioned') throw appendInVersionedBucket();
   if (outcome.kind !== 'stored') throw commitErrorOf(outcome.kind, request);
   return {
     result: {
@@ -160,10 +148,10 @@ async function put(
 async function cancel(
   { writeTokens }: ServiceParts,
   token: string,
-  { bucket, key, requestId, confirm: confirmAccess }: PutRequest,
+  { bucket, key, requestId, deferredAccess }: PutRequest,
   { lengthBytes }: IncomingBody,
 ): Promise<Stored> {
-  await confirmAccess?.(false);
+  await deferredAccess?.confirm();
   const isOfWrite = ({ request, size }: ObjectRecord): boolean =>
     request === requestId && size === lengthBytes;
   const record = await writeTokens.cancel(token, { bucketId: bucket.id, key }, isOfWrite);
@@ -171,64 +159,18 @@ async function cancel(
   return { kind: 'stored', record, missingShards: missingShardsOf(record.blobs), nearFull: false };
 }
 
-/**
- * Repeats the checks. Returns undefined if the view was current, else the sequence at which the stream must
- * end for the checks to be valid.
- */
-async function confirm(
-  barrier: Barrier,
-  check: () => MaybePromise<void>,
-  mayDefer: boolean,
-): Promise<number | undefined> {
-  const asOf = mayDefer ? barrier.probableEnd() : undefined;
-  if (asOf !== undefined) {
-    try {
-      const checking = check();
-      if (checking instanceof Promise) await checking;
-      return asOf;
-    } catch (error) {
-      // A refusal is final only on a view that is known to be current.
-      if (!isRefusal(error)) throw error;
-    }
-  }
-  await barrier.pass();
-  await check();
-  return undefined;
-}
-
-/** Tries the view as it is first. A refusal is final only after the barrier. */
-function admitOnAnyView(
-  check: () => MaybePromise<Admission>,
-  barrier: Barrier | undefined,
-): MaybePromise<Admission> {
-  const checkAgain = async (error: unknown): Promise<Admission> => {
-    if (barrier === undefined || !isRefusal(error)) throw error;
-    await barrier.pass();
-    return check();
-  };
-  try {
-    const admission = check();
-    return admission instanceof Promise ? admission.catch(checkAgain) : admission;
-  } catch (error) {
-    return checkAgain(error);
-  }
-}
-
-function admit(
+async function admit(
   parts: ServiceParts,
   call: OperationCall,
   { request, body, lock }: Asked,
-): MaybePromise<Admission> {
-  return whenResolved(authorizeBucket(parts, call, request, 's3:PutObject'), (bucket) =>
-    whenResolved(writeEncryptionOf(parts, call, bucket, request), (key) =>
-      whenResolved(requireLockable(parts, call, bucket, lock), () => {
-        // The sender of a multipart replica has no digest of the whole object.
-        if (isLock(lock) && request.ReplicaVersionId === undefined && isUnfitForLock(parts, request, body))
-          throw digestMissing('Put Object');
-        return { bucket, key, acl: newObjectAcl(parts, call, bucket, request) };
-      }),
-    ),
-  );
+): Promise<Admission> {
+  const bucket = await authorizeBucket(parts, call, request, 's3:PutObject');
+  const key = await writeEncryptionOf(parts, call, bucket, request);
+  await requireLockable(parts, call, bucket, lock);
+  // The sender of a multipart replica has no digest of the whole object.
+  if (isLock(lock) && request.ReplicaVersionId === undefined && isUnfitForLock(parts, request, body))
+    throw digestMissing('Put Object');
+  return { bucket, key, acl: newObjectAcl(parts, call, bucket, request) };
 }
 
 /** The body was stored under the first admission, and cannot be read a second time. */

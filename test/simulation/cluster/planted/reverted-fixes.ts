@@ -33,11 +33,11 @@ const PROTECTION: Bugs = {
   ],
   // A copy onto the same key during an outage exchanges complete blobs for one that lacks shards.
   'degraded-copy-onto-itself': [
-    ['src/objects/write/put-object.ts', 'if (copied !== undefined)', 'if (false)'],
+    ['src/objects/copy/rewrite-object.ts', 'if (released !== undefined)', 'if (false)'],
   ],
   // A copy onto the same key that moves data undoes the writes that were acknowledged meanwhile.
   'copy-onto-itself-undoes-write': [
-    ['src/objects/write/put-object.ts', '!mayRewrite(current?.record, onlyOver, blobs)', 'false'],
+    ['src/objects/copy/rewrite-object.ts', '!mayRewrite(current?.record, fingerprint, blobs)', 'false'],
   ],
   // An upload whose parts were copied from its own key undoes the writes that were acknowledged meanwhile.
   'copied-parts-undo-write': [
