@@ -7,7 +7,6 @@ import { RATE_LIMIT_BYTES_MIN } from '../../../base/core/limits.ts';
 import type { BUCKET_RATE_LIMIT } from '../declarations/bucket.ts';
 import type { Input } from '../input.ts';
 import { misuse, notFound, report } from '../command.ts';
-import { isClusterFile } from '../local/config-file.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { actionOf, commandFor, requireTarget, targetOf, targetText, type Target } from './bucket-settings.ts';
 import { changeSetting, type Values } from './change-setting.ts';
@@ -18,18 +17,17 @@ import { bytesPerSecondIn, sizeText } from '../values/sizes.ts';
 type Entry = ReplyOf<'AdminRateLimits'>['limits'][number];
 type LimitInput = Input<typeof BUCKET_RATE_LIMIT>;
 
-export function rateLimit(given: LimitInput): Promise<number> {
-  const action = actionOf(given.flags, ['requests', 'bytes']);
-  const input = action === undefined ? withReleasedCluster(given) : given;
+export function rateLimit(input: LimitInput): Promise<number> {
+  const action = actionOf(input.flags, ['requests', 'bytes']);
   const { bucket, account } = input.flags;
-  // Released versions list the limits of a bucket and an account together.
+  // A listing may name a bucket and an account together.
   const isBoth = action === undefined && bucket !== undefined && account !== undefined;
   const target = isBoth ? { bucket, account } : targetOf(input);
   const change = action === 'set' || action === 'clear' ? changeOf(input, target) : undefined;
   return withCalls(input, async (calls) => {
     if (change !== undefined) await store(calls, input, change);
     const limits = change === undefined ? await listed(calls, target) : [change];
-    // With --bucket, released versions exit with 0, so an unknown name there is only a warning.
+    // With --bucket, scripts rely on the exit code 0, so an unknown name there is only a warning.
     if (limits.length === 0 && bucket === undefined) await requireBucket(calls, target);
     const label = await accountLabels(calls);
     const lines = limits.map((entry) => lineOf(entry, label));
@@ -42,12 +40,6 @@ async function requireBucket(calls: NodeCalls, { bucket }: Target): Promise<void
   if (bucket === undefined) return;
   const { buckets } = await calls.askAny('AdminUsage', { bucket });
   if (buckets.length === 0) throw notFound(`there is no bucket ${bucket}`);
-}
-
-/** In released versions, the only argument of a line that lists the limits is the cluster. */
-function withReleasedCluster(input: LimitInput): LimitInput {
-  const [first = '', ...others] = input.args;
-  return others.length === 0 && isClusterFile(first) ? { ...input, args: [], cluster: first } : input;
 }
 
 function changeOf({ flags: { requests, bytes } }: LimitInput, target: Target): Entry {
