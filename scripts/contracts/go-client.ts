@@ -45,9 +45,9 @@ const WARNINGS_FIELD: GoField = {
   about: 'Warnings is the zero value if the store has none.',
 };
 
-/** As in release 0.8.0, these structs embed another one in place of the fields that it has. */
+/** As in release 0.9.0, these structs embed another one in place of the fields that it has. */
 const EMBEDDED: Readonly<Record<string, string>> = { Change: 'Object', GetObjectOutput: 'HeadObjectOutput' };
-/** As in release 0.8.0, these names stand for other types. */
+/** As in release 0.9.0, these names stand for other types. */
 const ALIASES: Readonly<Record<string, string>> = {
   CommonPrefix: 'struct{ Prefix string }',
   HeadObjectInput: 'GetObjectInput',

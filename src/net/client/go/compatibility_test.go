@@ -1,4 +1,4 @@
-// Uses everything that release 0.8.0 declared by hand, with the exact types. It only has to compile.
+// Uses what release 0.9.0 declared by hand, and its types for objects, exactly. It only has to compile.
 
 package predastore
 
@@ -27,6 +27,7 @@ var _ interface {
 	ListObjectsV2(context.Context, *ListObjectsV2Input) (*ListObjectsV2Output, error)
 	ListPages(context.Context, *ListObjectsV2Input) iter.Seq2[*ListObjectsV2Output, error]
 	PutObject(context.Context, *PutObjectInput) (*PutObjectOutput, error)
+	UploadPart(context.Context, *UploadPartInput) (*UploadPartOutput, error)
 	Watch(context.Context, *WatchInput) iter.Seq2[Change, error]
 } = (*Client)(nil)
 
@@ -38,6 +39,20 @@ var (
 	_ func() nats.Option                                              = Failover
 	_ func(string, string) func(context.Context) (Credentials, error) = StaticCredentials
 )
+
+var _ func(string) *string = Ptr[string]
+
+var _ = []Verification{VerifiedByChecksum, VerifiedByETag, VerifiedByTransfer, NotVerified}
+
+func _(warnings Warnings, put PutObjectOutput, get GetObjectOutput, part UploadPartOutput, object Object) {
+	each[int](&warnings.DegradedWrite, &warnings.DegradedRead)
+	each[string](&warnings.PoolPressure, &warnings.Overflow)
+	each[Warnings](&put.Warnings, &get.Warnings, &part.Warnings)
+	each[Verification](&get.Verification)
+	each[Algorithms](&object.ChecksumAlgorithm)
+	var _ func() []string = object.ChecksumAlgorithm.List
+	canBeCompared[Warnings]()
+}
 
 func _(in PutObjectInput, out PutObjectOutput) {
 	each[string](&in.Bucket, &in.Key, &in.IdempotencyKey, &in.ContentType, &in.CacheControl, &in.ContentDisposition)
