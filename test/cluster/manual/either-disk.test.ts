@@ -8,7 +8,7 @@ import { documentedCommands } from '../../support/documented-commands.ts';
 import { Deployment, WAIT_MS } from '../../support/recovery/deployment.ts';
 
 const DISK = '/mnt/disk2/predastore';
-const [GET_KEYS] = documentedCommands('disks.md', 'Get the keys back from a disk', 1);
+const [GET_KEYS] = documentedCommands('recovery.md', 'Get the keys back from a disk', 1);
 
 jest.setTimeout(3 * WAIT_MS);
 let site: Deployment;

@@ -55,6 +55,22 @@ function asClient(login: string, commands: string): Promise<string> {
   WAIT_MS,
 );
 
+(hasAwsClients ? test : test.skip)(
+  'Share objects',
+  async () => {
+    const share = (heading: string, then = '') =>
+      asClient('env', documentedCommands('sharing.md', heading, 1)[0] + then);
+    const statusOf = (key: string) =>
+      `curl -s -o /dev/null -w ' %{http_code}' --cacert "$AWS_CA_BUNDLE" "$AWS_ENDPOINT_URL/photos/${key}"`;
+
+    expect(await share('Presigned links')).toBe('shared\n');
+    expect(await share('Public buckets', statusOf('note.txt'))).toBe('published\n 403');
+    expect(await share('Make a bucket private again', statusOf('public/logo.txt'))).toBe(' 403');
+    expect(await share('CORS')).toMatch(/^access-control-allow-origin: https:\/\/app\.example\.org/im);
+  },
+  WAIT_MS,
+);
+
 const canMount =
   isInstalled('s3fs', '--version') && isInstalled('fusermount', '-V') && existsSync('/dev/fuse');
 
