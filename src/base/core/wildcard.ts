@@ -13,11 +13,14 @@ const QUESTION_MARK = 0x3f;
 
 /** If `wildcards` is false, `*` and `?` are literal characters. */
 export function patternUnits(text: string, wildcards: boolean): PatternUnits {
-  return Array.from({ length: text.length }, (_, at) => {
+  // `Array.from` with a length is much slower, and `matchesWildcard` comes here for every comparison.
+  const units: number[] = [];
+  for (let at = 0; at < text.length; at += 1) {
     const unit = text.charCodeAt(at);
-    if (!wildcards) return unit;
-    return unit === ASTERISK ? ANY_RUN : unit === QUESTION_MARK ? ANY_ONE : unit;
-  });
+    if (wildcards && unit === ASTERISK) units.push(ANY_RUN);
+    else units.push(wildcards && unit === QUESTION_MARK ? ANY_ONE : unit);
+  }
+  return units;
 }
 
 /** Returns whether `text` as a whole matches. */
