@@ -12,9 +12,14 @@ const some = (results) => results.includes(true) || (results.includes(UNKNOWN) ?
 const not = (result) => (result === UNKNOWN ? UNKNOWN : !result);
 const every = (results) => not(some(results.map(not)));
 
+const expressions = new Map();
+
 export function isLike(pattern, text) {
-  const escaped = pattern.replace(/[.+^${}()|[\]\\]/g, '\\$&');
-  return new RegExp(`^${escaped.replaceAll('*', '.*').replaceAll('?', '.')}$`, 's').test(text);
+  if (!expressions.has(pattern)) {
+    const escaped = pattern.replace(/[.+^${}()|[\]\\]/g, '\\$&');
+    expressions.set(pattern, new RegExp(`^${escaped.replaceAll('*', '.*').replaceAll('?', '.')}$`, 's'));
+  }
+  return expressions.get(pattern).test(text);
 }
 
 const KNOWN = {
@@ -37,6 +42,8 @@ const KNOWN = {
     { StringNotEquals: { 'aws:Referer': ['payroll'] } },
     { StringEquals: { 'aws:username': ['ann'] } },
     { Bool: { 'aws:SecureTransport': ['false'] } },
+    { StringLike: { 's3:prefix': ['public/*'] } },
+    { StringNotEquals: { 's3:prefix': ['public/'] } },
   ],
 };
 const STRANGE = {
@@ -103,7 +110,8 @@ export function sourceStatements({ hasPrincipal }) {
     .map(([first, others]) => [first, ...others]);
 }
 
-const isKnown = (kind, value) => KNOWN[kind].some((one) => JSON.stringify(one) === JSON.stringify(value));
+/** The drawn parts are the very values of these tables. */
+const isKnown = (kind, value) => KNOWN[kind].includes(value);
 
 function matchesAction(pattern, { action }) {
   return isKnown('actions', pattern) ? isLike(pattern, action) : UNKNOWN;
@@ -125,8 +133,12 @@ function matchesResource(pattern, { resource, userName, isMinio }) {
   );
 }
 
-function holds(condition, { address, referer, isSecure, userName }) {
+function holds(condition, { address, referer, isSecure, userName, prefix }) {
   if (!isKnown('conditions', condition)) return UNKNOWN;
+  const [[operator, values]] = Object.entries(condition);
+  if ('s3:prefix' in values) {
+    return operator === 'StringLike' ? prefix?.startsWith('public/') === true : prefix !== 'public/';
+  }
   return {
     IpAddress: address.startsWith('10.'),
     NotIpAddress: !address.startsWith('10.'),
@@ -134,7 +146,7 @@ function holds(condition, { address, referer, isSecure, userName }) {
     StringNotEquals: referer !== 'payroll',
     StringEquals: userName === 'ann',
     Bool: !isSecure,
-  }[Object.keys(condition)[0]];
+  }[operator];
 }
 
 /** MinIO compares the names under `AWS` with the empty name of the anonymous caller. */

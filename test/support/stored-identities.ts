@@ -37,7 +37,7 @@ export function identityOfRole(fields, session = {}) {
 
 /** The request is for a bucket of `ACCOUNT`. It is anonymous without `identity`. */
 export function accessRequestOf(identity, request, access = compileBucketAccess(request.bucket, {})) {
-  const { action, key, address, referer, isSecure } = request;
+  const { action, key, address, referer, isSecure, prefix } = request;
   const bucket = { name: request.bucket, account: ACCOUNT, public: false };
   const context = { origin: { sourceIp: address, referer, secure: isSecure } };
   return {
@@ -48,7 +48,15 @@ export function accessRequestOf(identity, request, access = compileBucketAccess(
     access,
     key,
     object: {},
-    values: requestValuesOf({ context, operation: '', request: {}, identity, bucket, region: '', nowMs: 0 }),
+    values: requestValuesOf({
+      context,
+      operation: '',
+      request: { Prefix: prefix },
+      identity,
+      bucket,
+      region: '',
+      nowMs: 0,
+    }),
   };
 }
 

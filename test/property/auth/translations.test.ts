@@ -32,14 +32,17 @@ const SETTINGS = ['s3:PutBucketPolicy', 's3:PutBucketWebsite', 's3:DeleteBucket'
 
 const requestsIn = (buckets) =>
   fc.array(
-    fc.record({
-      action: fc.constantFrom(...READS, ...WRITES, ...READS, ...WRITES, ...SETTINGS),
-      bucket: fc.constantFrom(...buckets),
-      key: fc.constantFrom(...KEYS),
-      address: fc.constantFrom('10.0.0.1', '192.0.2.1'),
-      referer: fc.constantFrom(undefined, 'payroll', 'other'),
-      isSecure: fc.boolean(),
-    }),
+    fc
+      .record({
+        action: fc.constantFrom(...READS, ...WRITES, ...READS, ...WRITES, ...SETTINGS),
+        bucket: fc.constantFrom(...buckets),
+        key: fc.constantFrom(...KEYS),
+        address: fc.constantFrom('10.0.0.1', '192.0.2.1'),
+        referer: fc.constantFrom(undefined, 'payroll', 'other'),
+        isSecure: fc.boolean(),
+        prefix: fc.constantFrom(undefined, 'public/', 'public/a', 'home/'),
+      })
+      .map((request) => (request.action === 's3:ListBucket' ? request : { ...request, prefix: undefined })),
     { minLength: 1, maxLength: 2 * REQUESTS_PER_SOURCE, size: 'max' },
   );
 
