@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { bodyOf, collect } from '../../../../src/base/core/body.ts';
 import { operations } from '../../../../src/contracts/operations.ts';
+import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { withoutAbsent } from '../../../../src/contracts/validators.ts';
 import { isAdminOperation } from '../../../../src/net/bus/rpc/operation-parts.ts';
 import { BusFixture, CONTEXT, md5 } from '../../../support/bus-fixture.ts';
@@ -24,13 +25,19 @@ const WARNINGS = {
   'X-Predastore-Overflow': ['Overflow', 'COLD'],
 };
 
+/** One byte more than the drivers send in a single request. */
+const LONG_BYTES = (5 << 20) + 1;
+
 let nats, fixture, directory, received, reply;
+/** While it is set, the node stores nothing: it notes the request that begins an upload, and refuses it. */
+let creations;
 /** The members that the clients compare with the body. */
 const ofContent = { ContentLength: CONTENT.length, ETag: `"${md5(CONTENT)}"` };
 
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'predastore-conformance-'));
   writeFileSync(join(directory, 'content'), CONTENT);
+  writeFileSync(join(directory, 'long'), Buffer.alloc(LONG_BYTES));
   for (const name of ALGORITHMS) ofContent[`Checksum${name}`] = await checksumOf(name, CONTENT);
   ofContent.ContentMD5 = ofContent.ChecksumMD5;
   ofContent.ContentRange = `bytes 0-${CONTENT.length - 1}/${CONTENT.length}`;
@@ -40,6 +47,10 @@ beforeAll(async () => {
     description,
     validate: () => undefined,
     handler: async ({ parameters, body }) => {
+      if (creations !== undefined) {
+        creations.push({ name: description.name, parameters });
+        throw new S3Error('NoSuchBucket');
+      }
       received = { parameters, content: body && (await collect(body.bytes, CONTENT.length)) };
       return { ...reply, ...(description.returnsBody && { body: bodyOf(CONTENT) }) };
     },
@@ -159,6 +170,21 @@ describeEachClient((startDriver) => {
         if (received?.content?.equals(CONTENT) === false) faults.push(`${operation.name}: the body`);
       }
     expect(faults).toEqual([]);
+  });
+
+  test('begins the upload of a long stream with every field that describes the object', async () => {
+    const { PutObject: put, CreateMultipartUpload: create } = operations;
+    // The client chooses the checksum of the parts, and sends a replica in one request.
+    const describes = ([name]) =>
+      name in create.request.schema.properties && !/^(Checksum|Replica)/.test(name);
+    const input = Object.fromEntries(
+      Object.entries(messageOf(put, put.request, SAMPLES.distinct)).filter(describes),
+    );
+    const requests = (creations = []);
+    await driver.start('PutObject', input, { body: { file: join(directory, 'long'), kind: 'stream' } }).done;
+    creations = undefined;
+    expect(requests.map(({ name }) => name)).toEqual([create.name]);
+    expect(lostOf(create, 'request', requests[0].parameters, input)).toEqual([]);
   });
 
   test('returns every field of every reply', async () => {

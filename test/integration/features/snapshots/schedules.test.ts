@@ -2,18 +2,18 @@
 
 import { readFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
-import { policyWithScope } from '../../../../../src/auth/policy/key-scope.ts';
-import { PredastoreError } from '../../../../../src/base/core/errors.ts';
-import { isOperatorNote } from '../../../../../src/metadata/subjects.ts';
-import { DAY_MS } from '../../../../../src/base/platform/clock.ts';
-import { assume, changeRole, putRole } from '../../../../support/session-fixtures.ts';
-import { allowing, SnapshotService, START_MS } from '../../../../support/snapshot-service.ts';
-import { outcomeOf } from '../../../../support/service-bench.ts';
-import { silentLogger } from '../../../../../src/base/platform/log.ts';
-import { Revocations } from '../../../../../src/features/roles/revocations.ts';
-import { SCHEDULES } from '../../../../../src/features/snapshots/schedule-table.ts';
-import { failingSchedules } from '../../../../../src/features/snapshots/failing-schedules.ts';
-import { holdGate } from '../../../../support/open-gate.ts';
+import { policyWithScope } from '../../../../src/auth/policy/key-scope.ts';
+import { PredastoreError } from '../../../../src/base/core/errors.ts';
+import { isOperatorNote } from '../../../../src/metadata/subjects.ts';
+import { DAY_MS } from '../../../../src/base/platform/clock.ts';
+import { assume, changeRole, putRole } from '../../../support/session-fixtures.ts';
+import { allowing, SnapshotService, START_MS } from '../../../support/snapshot-service.ts';
+import { outcomeOf } from '../../../support/service-bench.ts';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { Revocations } from '../../../../src/features/roles/revocations.ts';
+import { SCHEDULES } from '../../../../src/features/snapshots/schedule-table.ts';
+import { failingSchedules } from '../../../../src/features/snapshots/failing-schedules.ts';
+import { holdGate } from '../../../support/open-gate.ts';
 
 jest.setTimeout(60_000);
 const HOUR_MS = 3_600_000;
