@@ -1,7 +1,6 @@
 // Shard records, a backup and an empty view for the tests of the metadata rebuild.
 
 import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach } from '@jest/globals';
 import type { BlobRecord, BucketRecord, ObjectRecord } from '../../src/contracts/records.ts';
@@ -21,6 +20,7 @@ import { View } from '../../src/metadata/view/view.ts';
 import { systemClock } from '../../src/base/platform/clock.ts';
 import { systemFiles } from '../../src/base/platform/files.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
+import { memoryDirectory } from './memory-directory.ts';
 
 export const NODES = [1, 2, 3].map(nodeId);
 export const BUCKET: BucketRecord = {
@@ -41,7 +41,7 @@ export let view: View;
 /** Gives every test of the file an empty table and an empty view. */
 export function useRebuildBench(): void {
   beforeEach(async () => {
-    directory = await mkdtemp(join(tmpdir(), 'rebuild-'));
+    directory = await mkdtemp(join(memoryDirectory(), 'rebuild-'));
     seals = await EmbeddedRecordTable.open(join(directory, 'seals'));
     view = await View.open({ directory: join(directory, 'view'), clock: systemClock, logger: silentLogger });
   });

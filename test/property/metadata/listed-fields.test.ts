@@ -1,7 +1,6 @@
 // Listings that read fields straight from packed rows give the same replies as those from decoded records.
 
 import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { operations } from '../../../src/contracts/operations.ts';
@@ -22,6 +21,7 @@ import { silentLogger } from '../../../src/base/platform/log.ts';
 import { someObject } from '../../support/sample-records.ts';
 import { OTHER_ACCOUNT, ServiceBench } from '../../support/service-bench.ts';
 import fc from '../../support/fast-check.ts';
+import { memoryDirectory } from '../../support/memory-directory.ts';
 
 const SEED = 34;
 const LISTED = 'size etag modified checksums storageClass acl versionId nullVersion deleteMarker'.split(' ');
@@ -135,7 +135,7 @@ let view;
 const current = new Map();
 
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'predastore-test-listed-'));
+  directory = await mkdtemp(join(memoryDirectory(), 'predastore-test-listed-'));
   view = await View.open({ directory, clock: systemClock, logger: silentLogger });
   const messages = [];
   const add = (subject, record) =>

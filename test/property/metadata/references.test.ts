@@ -1,7 +1,6 @@
 // How blobs are counted: a view against a model that simply looks at every record there is.
 
 import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 import { afterEach, describe, expect, test } from '@jest/globals';
@@ -15,6 +14,7 @@ import { scanParts } from '../../../src/metadata/view/upload-listing.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
+import { memoryDirectory } from '../../support/memory-directory.ts';
 import { someBlob, someObject, somePart, someUpload } from '../../support/sample-records.ts';
 import fc from '../../support/fast-check.ts';
 
@@ -26,7 +26,7 @@ afterEach(async () => {
 });
 
 async function newDirectory(): Promise<string> {
-  const directory = await mkdtemp(join(tmpdir(), 'predastore-test-references-'));
+  const directory = await mkdtemp(join(memoryDirectory(), 'predastore-test-references-'));
   directories.push(directory);
   return directory;
 }

@@ -1,7 +1,6 @@
 // Pages of open uploads against a model that sorts and groups everything in memory.
 
 import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
@@ -14,6 +13,7 @@ import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { someUpload } from '../../support/sample-records.ts';
 import fc from '../../support/fast-check.ts';
+import { memoryDirectory } from '../../support/memory-directory.ts';
 
 interface Upload {
   readonly key: string;
@@ -26,7 +26,7 @@ let sequence = 0;
 let buckets = 0;
 
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'predastore-test-uploads-'));
+  directory = await mkdtemp(join(memoryDirectory(), 'predastore-test-uploads-'));
   view = await View.open({ directory, clock: systemClock, logger: silentLogger });
 });
 afterAll(async () => {

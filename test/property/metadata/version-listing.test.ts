@@ -2,7 +2,6 @@
 // as the stream would carry them, listed by random prefixes, delimiters and page sizes, with deletions between the pages.
 
 import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
@@ -24,6 +23,7 @@ import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { someObject } from '../../support/sample-records.ts';
 import fc from '../../support/fast-check.ts';
+import { memoryDirectory } from '../../support/memory-directory.ts';
 
 let directory: string;
 let view: View;
@@ -36,7 +36,7 @@ let isDelayed = false;
 const write = () => view.apply({ messages: delivered, applied: sequence, safe: sequence });
 
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'predastore-test-versions-'));
+  directory = await mkdtemp(join(memoryDirectory(), 'predastore-test-versions-'));
   view = await View.open({ directory, clock: systemClock, logger: silentLogger });
 });
 afterAll(async () => {

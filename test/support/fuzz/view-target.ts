@@ -2,7 +2,6 @@
 // rows. The row has valid checksums, so that it reaches the decoders.
 
 import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseWriteId } from '../../../src/base/core/ids.ts';
 import { RecordChanges } from '../../../src/metadata/blobs/record-changes.ts';
@@ -32,6 +31,7 @@ import { openTables, TABLES as ALL_TABLES, type ViewTables } from '../../../src/
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { isRefusal, type FuzzTarget } from './target.ts';
 import { blob, bucket, member, object, part, ring, upload } from './record-samples.ts';
+import { memoryDirectory } from '../memory-directory.ts';
 
 const TABLES = [
   'objects',
@@ -77,7 +77,7 @@ function putRows(
 /** Opened when the first input comes; `closeView` removes it. */
 function openOnce(): ViewTables {
   if (view === undefined) {
-    const directory = mkdtempSync(join(tmpdir(), 'fuzz-view-'));
+    const directory = mkdtempSync(join(memoryDirectory(), 'fuzz-view-'));
     view = { directory, tables: openTables(join(directory, 'view.mdb')) };
     for (const name of ALL_TABLES) putRows(view.tables[name], []);
   }

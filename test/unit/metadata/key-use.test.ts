@@ -1,7 +1,6 @@
 // What is counted under a key of the key service.
 
 import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { composeVersionId, composeWriteId } from '../../../src/base/core/ids.ts';
@@ -11,11 +10,12 @@ import { keyUse } from '../../../src/metadata/view/key-use.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
+import { memoryDirectory } from '../../support/memory-directory.ts';
 
 let directory;
 let view;
 beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'predastore-test-view-'));
+  directory = await mkdtemp(join(memoryDirectory(), 'predastore-test-view-'));
   view = await View.open({ directory, clock: systemClock, logger: silentLogger });
 });
 afterEach(async () => {

@@ -1,7 +1,6 @@
 // The snapshot tables of a view: their format, the upgrade to it, and what corruption does to them.
 
 import { copyFile, mkdtemp, readdir, rm, stat } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
@@ -22,6 +21,7 @@ import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { someObject } from '../../support/sample-records.ts';
+import { memoryDirectory } from '../../support/memory-directory.ts';
 
 const sampleOf = (version) =>
   fileURLToPath(new URL(`../../golden/metadata-view/${version}.lmdb`, import.meta.url));
@@ -68,7 +68,7 @@ const QUERY = { bucketId: 'b1', prefix: '', delimiter: '', after: '', limit: 10 
 
 describe('a view', () => {
   beforeEach(async () => {
-    directory = await mkdtemp(join(tmpdir(), 'predastore-test-view-'));
+    directory = await mkdtemp(join(memoryDirectory(), 'predastore-test-view-'));
   });
   afterEach(async () => {
     await view.close();

@@ -1,7 +1,6 @@
 // Copies of the metadata: one moment of the view, whole or refused, bounded in number, never at the cost of the last room on the disk.
 
 import { copyFile, mkdir, mkdtemp, open, readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { composeWriteId, nodeId } from '../../../../src/base/core/ids.ts';
@@ -26,6 +25,7 @@ import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { spaceAccountsOf } from '../../../../src/base/platform/space-account.ts';
 import { someBlob, someBucket, someObject } from '../../../support/sample-records.ts';
+import { memoryDirectory } from '../../../support/memory-directory.ts';
 
 const SELF = nodeId(2);
 const BUCKET = someBucket('copied');
@@ -41,7 +41,7 @@ let view: View;
 let sequence: number;
 
 beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'copies-'));
+  directory = await mkdtemp(join(memoryDirectory(), 'copies-'));
   copies = join(directory, 'copies');
   view = await View.open({ directory: join(directory, 'view'), clock: systemClock, logger: silentLogger });
   sequence = 0;

@@ -1,7 +1,6 @@
 // Snapshots keep their contents when the metadata is rebuilt from a backup and the shards.
 
 import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { composeVersionId, composeWriteId, nodeId } from '../../../../src/base/core/ids.ts';
@@ -30,6 +29,7 @@ import { ViewFiller } from '../../../../src/objects/recovery/view-filler.ts';
 import { someBlob, someBucket, someObject } from '../../../support/sample-records.ts';
 import { openGate } from '../../../support/open-gate.ts';
 import { unlimitedScheduler } from '../../../support/scheduler.ts';
+import { memoryDirectory } from '../../../support/memory-directory.ts';
 
 const NODES = [1, 2, 3].map(nodeId);
 const BUCKET = someBucket('kept', { id: 'b1', created: new Date(0).toISOString() });
@@ -40,7 +40,7 @@ const openView = (name) =>
   View.open({ directory: join(directory, name), clock: systemClock, logger: silentLogger });
 
 beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'rebuild-'));
+  directory = await mkdtemp(join(memoryDirectory(), 'rebuild-'));
   seals = await EmbeddedRecordTable.open(join(directory, 'seals'));
   [source, view, nowMs] = [await openView('source'), await openView('view'), 1_000_000];
   await source.adopt('the lost stream');
