@@ -1,5 +1,5 @@
 // Says for every path of the command table whether it removes or overwrites many objects. Such a command has
-// --dry-run, and a test that compares the dry run with the real one.
+// --dry-run.
 
 /**
  * The lines that test/integration/tools/cli/dry-run.test.ts runs. `photos` and `copies` are buckets with
@@ -18,22 +18,16 @@ export const BULK_LINES: Readonly<Record<string, readonly string[]>> = {
   'bucket remove': ['--force @photos', '--force @copies'],
 };
 
-/** The commands that need a cluster in a special state, with the test that runs their dry run. */
-export const BULK_TESTED_IN: Readonly<Record<string, string>> = {
-  import: 'test/integration/tools/cli/import-histories.test.ts',
-  'snapshot restore': 'test/cluster/snapshots/commands.test.ts',
-  'lost discard': 'test/cluster/recovery/lost-objects.test.ts',
-  'replication verify': 'test/cluster/manual/refill.test.ts',
-  reset: 'test/cluster/host/reset.test.ts',
-  ...Object.fromEntries(
-    ['recover', 'recovery'].flatMap((noun) =>
-      ['complete', 'abort', 'accept'].map((verb) => [
-        `${noun} ${verb}`,
-        'test/cluster/recovery/provisional.test.ts',
-      ]),
-    ),
+/**
+ * These need a cluster in a special state. test/integration/tools/cli/bulk-requests.test.ts checks that their dry
+ * runs send no change.
+ */
+export const OTHER_BULK = [
+  ...['import', 'snapshot restore', 'lost discard', 'replication verify', 'reset'],
+  ...['recover', 'recovery'].flatMap((noun) =>
+    ['complete', 'abort', 'accept'].map((verb) => `${noun} ${verb}`),
   ),
-};
+];
 
 /** These only report unless they get --apply. */
 export const BULK_WITH_APPLY = ['recover'];

@@ -20,7 +20,7 @@ const refusal = (status, code) => ({ status, body: element('Error', element('Cod
 export class SourceModel {
   /** By name: `{ account, isVersioned, settings, objects }`. Each key has its versions, the newest first. */
   buckets = new Map();
-  /** Called for each request, with the key if it reads an object, and the query. It may return a status and a code. */
+  /** Called for each request, with the key if it reads an object, the query and the headers. It may return a status and a code. */
   onRequest = () => undefined;
   #writes = 0;
   #server = createServer((request, response) => {
@@ -62,7 +62,7 @@ export class SourceModel {
     const { pathname, searchParams: query } = new URL(url, this.url);
     const [, name, ...path] = pathname.split('/');
     const key = decodeURIComponent(path.join('/'));
-    const failure = this.onRequest(query.has('acl') || query.has('tagging') ? '' : key, query);
+    const failure = this.onRequest(query.has('acl') || query.has('tagging') ? '' : key, query, headers);
     if (failure !== undefined) return refusal(...failure);
     if (name === '') return this.#listBuckets(headers['x-predastore-owner-account-id'] ?? SYSTEM_ACCOUNT);
     const bucket = this.buckets.get(name);

@@ -1,7 +1,6 @@
 // Each command that removes or overwrites many objects has --dry-run, and refuses a location whose bucket is
 // missing. A new command fails here until test/support/bulk-commands.ts says which kind it is.
 
-import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import { COMMANDS } from '../../../../src/tools/cli/command-table.ts';
 import { findCommand, pathsOf } from '../../../../src/tools/cli/command-tree.ts';
@@ -9,9 +8,9 @@ import { namesOf } from '../../../../src/tools/cli/command.ts';
 import {
   BULK_EXEMPT,
   BULK_LINES,
-  BULK_TESTED_IN,
   BULK_WITH_APPLY,
   NOT_BULK,
+  OTHER_BULK,
 } from '../../../support/bulk-commands.ts';
 
 function optionNamesOf(path) {
@@ -24,20 +23,14 @@ test('test/support/bulk-commands.ts has every path of the command table once', (
     name,
     ...(words.match(/\S+/g) ?? []).map((word) => `${name} ${word}`),
   ]);
-  const listed = [...[BULK_LINES, BULK_TESTED_IN, BULK_EXEMPT].flatMap(Object.keys), ...BULK_WITH_APPLY];
+  const listed = [...[BULK_LINES, BULK_EXEMPT].flatMap(Object.keys), ...OTHER_BULK, ...BULK_WITH_APPLY];
   expect([...listed, ...others].sort()).toEqual(pathsOf(COMMANDS).sort());
 });
 
-test.each([...Object.keys(BULK_LINES), ...Object.keys(BULK_TESTED_IN)])('%s has --dry-run', (path) => {
+test.each([...Object.keys(BULK_LINES), ...OTHER_BULK])('%s has --dry-run', (path) => {
   expect(optionNamesOf(path)).toContain('dry-run');
 });
 
 test.each(BULK_WITH_APPLY)('%s has --apply', (path) => {
   expect(optionNamesOf(path)).toContain('apply');
-});
-
-test.each(Object.entries(BULK_TESTED_IN))('the dry run of %s is in %s', (_path, file) => {
-  expect(readFileSync(new URL(`../../../../${file}`, import.meta.url), 'utf8').includes('--dry-run')).toBe(
-    true,
-  );
 });
