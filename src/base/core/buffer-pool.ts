@@ -33,7 +33,7 @@ export class BufferPool {
   /** Returns exactly `lengthBytes` of uninitialized memory. */
   take(lengthBytes: number): Buffer {
     if (lengthBytes < POOLED_BYTES_MIN) return Buffer.allocUnsafe(lengthBytes);
-    const sizeBytes = 2 ** Math.ceil(Math.log2(lengthBytes / WITH_HEADERS)) * WITH_HEADERS;
+    const sizeBytes = sizeFor(lengthBytes);
     let block = this.#idle.get(sizeBytes)?.pop();
     if (block === undefined) {
       block = { bytes: Buffer.allocUnsafeSlow(sizeBytes), holders: 0 };
@@ -41,6 +41,32 @@ export class BufferPool {
     } else this.#idleBytes -= block.bytes.length;
     block.holders = 1;
     return block.bytes.subarray(0, lengthBytes);
+  }
+
+  /** Like `take`, for memory that moves to another thread. The pool forgets it, and nothing else shares it. */
+  takeAway(lengthBytes: number): Buffer {
+    if (lengthBytes < POOLED_BYTES_MIN) return Buffer.allocUnsafeSlow(lengthBytes);
+    const bytes = this.take(lengthBytes);
+    this.#blocks.delete(bytes.buffer);
+    return bytes;
+  }
+
+  /**
+   * Makes memory from `takeAway` of another thread part of this pool, as if the caller had taken it. Returns
+   * an idle buffer of the same size in exchange, if there is one, which the pool forgets.
+   */
+  adopt({ buffer }: Uint8Array): Buffer | undefined {
+    const { byteLength } = buffer;
+    if (byteLength < POOLED_BYTES_MIN || byteLength !== sizeFor(byteLength)) return undefined;
+    this.#blocks.set(buffer, { bytes: Buffer.from(buffer), holders: 1 });
+    return this.#idle.get(byteLength)?.[0] && this.takeAway(byteLength);
+  }
+
+  /** Adds the buffer that `adopt` has returned on another thread to the idle ones. */
+  refill({ buffer }: Uint8Array): void {
+    const bytes = Buffer.from(buffer);
+    this.#blocks.set(buffer, { bytes, holders: 1 });
+    this.give(bytes);
   }
 
   /** Leaves all idle buffers to the garbage collector. */
@@ -79,7 +105,11 @@ export class BufferPool {
   }
 }
 
-/** The pool of the process. One module may return a buffer that another one took. */
+function sizeFor(lengthBytes: number): number {
+  return 2 ** Math.ceil(Math.log2(lengthBytes / WITH_HEADERS)) * WITH_HEADERS;
+}
+
+/** The pool of the thread. One module may return a buffer that another one took. */
 export const bodyBuffers = new BufferPool();
 
 /** A small, short-lived buffer of zeros from Node's pool. `Buffer.alloc` would allocate new memory. */

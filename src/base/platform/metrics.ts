@@ -21,7 +21,8 @@ export interface HistogramMetric {
 
 export interface Metrics {
   counter(name: string, help: string, labelNames?: readonly string[]): CounterMetric;
-  gauge(name: string, help: string, labelNames?: readonly string[]): GaugeMetric;
+  /** The gauge shows the sum of what its threads have set. The main thread is number 0, and the default. */
+  gauge(name: string, help: string, labelNames?: readonly string[], thread?: number): GaugeMetric;
   /** `buckets` in the unit the name ends with (seconds, bytes). */
   histogram(
     name: string,

@@ -6,6 +6,7 @@
 // are therefore collected here for each series, and passed to the library when it renders a page.
 
 import { AggregatorRegistry, Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from 'prom-client';
+import { sumOf } from '../core/amounts.ts';
 import { getOrCreate } from '../core/maps.ts';
 import { DAY_MS, systemClock } from './clock.ts';
 import { sampleEventLoopDelay } from './event-loop-delay.ts';
@@ -31,7 +32,7 @@ class PrometheusMetrics implements Metrics {
   readonly #refreshers = new Set<() => Promise<void>>();
   /** By name. A component that is started again in the same process continues its metrics. */
   readonly #counters = new Map<string, CounterMetric>();
-  readonly #gauges = new Map<string, GaugeMetric>();
+  readonly #gauges = new Map<string, (thread: number) => GaugeMetric>();
   readonly #histograms = new Map<string, HistogramMetric>();
 
   constructor(prefix: string) {
@@ -44,8 +45,8 @@ class PrometheusMetrics implements Metrics {
     return getOrCreate(this.#counters, name, () => counterOf(this.#optionsOf(name, help, labelNames)));
   }
 
-  gauge(name: string, help: string, labelNames: readonly string[] = []): GaugeMetric {
-    return getOrCreate(this.#gauges, name, () => gaugeOf(this.#optionsOf(name, help, labelNames)));
+  gauge(name: string, help: string, labelNames: readonly string[] = [], thread = 0): GaugeMetric {
+    return getOrCreate(this.#gauges, name, () => gaugeOf(this.#optionsOf(name, help, labelNames)))(thread);
   }
 
   histogram(
@@ -106,25 +107,27 @@ function counterOf(options: MetricOptions): CounterMetric {
   };
 }
 
-function gaugeOf(options: MetricOptions): GaugeMetric {
+function gaugeOf(options: MetricOptions): (thread: number) => GaugeMetric {
   const collect = (): void => {
-    for (const { labels, value } of series.all) metric.set(labels, value);
+    for (const { labels, byThread } of series.all)
+      metric.set(
+        labels,
+        sumOf([...byThread.values()], (value) => value),
+      );
   };
   const aggregator = options.name.endsWith('_seconds') ? 'max' : 'sum';
   const metric = new Gauge({ ...options, aggregator, collect });
   const series = new MetricSeries(options.labelNames, (labels) => {
     metric.set(labels, 0);
-    return { labels, value: 0 };
+    return { labels, byThread: new Map<number, number>() };
   });
-  return {
-    set: (value, labels) => {
-      series.of(labels).value = value;
-    },
+  return (thread) => ({
+    set: (value, labels) => void series.of(labels).byThread.set(thread, value),
     clear: () => {
       series.clear();
       metric.reset();
     },
-  };
+  });
 }
 
 interface Samples {

@@ -144,7 +144,8 @@ export class S3Endpoint {
       reserveMemory: this.reserveMemory,
       readiness: async () => this.#readinessWhileHeld() ?? this.#probe(plan),
     };
-    this.#handler = new RequestHandler(this.#workers?.connect(own, plan.isLogged) ?? own);
+    this.#handler = new RequestHandler(own);
+    this.#workers?.connect({ ...own, isLogged: plan.isLogged });
     if (isFirst && this.#workers !== undefined) {
       const address = {
         host: main.plan.address,

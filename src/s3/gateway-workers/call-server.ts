@@ -6,8 +6,9 @@ import { CELL_BYTES } from '../../base/core/limits.ts';
 import { parameterOf } from '../gateway/access-record.ts';
 import type { RequestContext, S3Client } from '../gateway/s3-client.ts';
 import type { Release } from '../gateway/document-memory.ts';
+import type { Channel } from './channel.ts';
 import { OfferedDownloads, readWhole } from './downloads.ts';
-import type { Call, CallAnswer, UploadPortion } from './protocol.ts';
+import type { Call, CallAnswer, WorkerMethods } from './protocol.ts';
 import { offeredBody } from './uploads.ts';
 
 /** A body this short needs no memory reservation, and is sent together with the answer. */
@@ -25,14 +26,14 @@ type MutableOptions = { -readonly [Name in keyof CallOptions]: CallOptions[Name]
 
 export class CallServer {
   readonly downloads = new OfferedDownloads();
-  readonly #readUpload: (id: number) => Promise<UploadPortion>;
+  readonly #worker: Channel<WorkerMethods>;
   readonly #signals = new Map<number, AbortController>();
   readonly #reservations = new Map<number, Release | undefined>();
   #lastReservation = 0;
   readonly #contexts = new Array<{ id: number; context: RequestContext } | undefined>(RECENT_CONTEXTS);
 
-  constructor(readUpload: (id: number) => Promise<UploadPortion>) {
-    this.#readUpload = readUpload;
+  constructor(worker: Channel<WorkerMethods>) {
+    this.#worker = worker;
   }
 
   async call(target: CallTarget, call: Call): Promise<CallAnswer> {
@@ -78,7 +79,7 @@ export class CallServer {
     const options: MutableOptions = { context: this.#contextOf(call) };
     if (signalId !== undefined) options.signal = this.#signalOf(signalId);
     if (node !== undefined) options.node = node;
-    if (upload !== undefined) options.body = offeredBody(upload, this.#readUpload);
+    if (upload !== undefined) options.body = offeredBody(upload, this.#worker);
     return options;
   }
 

@@ -6,9 +6,12 @@
 // Invariant: every body is released, also when its worker ends.
 
 import { BorrowedBufferBody, releasing, type OutgoingBody } from '../../base/core/body.ts';
+import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
+import { CELL_BYTES } from '../../base/core/limits.ts';
 import { settled } from '../../base/platform/task.ts';
 import { movableBytes, type Channel } from './channel.ts';
+import { borrowPortion } from './portions.ts';
 import type { DownloadOffer, DownloadPortion, MainMethods } from './protocol.ts';
 
 const WINDOW_BYTES = 512 * 1024;
@@ -31,7 +34,7 @@ class Download {
   async read(): Promise<DownloadPortion> {
     // Retain the body only now, so that one that is never read still frees its reservation after a timeout.
     this.#endRetention ??= this.#body.retain?.();
-    const window = movableBytes(Math.min(this.#leftBytes, this.#windowBytes));
+    const window = bodyBuffers.takeAway(Math.min(this.#leftBytes, this.#windowBytes));
     const filling = this.#fill(window);
     this.#filling = filling;
     const filled = await filling;
@@ -110,6 +113,7 @@ export function offeredDownload(
   main: Channel<MainMethods>,
 ): OutgoingBody {
   let isRetained = false;
+  let windowBytes = CELL_BYTES;
   const release = (): void => {
     if (!isRetained) main.tell('releaseDownload', id);
   };
@@ -121,7 +125,8 @@ export function offeredDownload(
         left -= bytes.length;
         ahead = left > 0 && mayReadAhead ? main.ask('readDownload', id) : undefined;
         if (ahead !== undefined) settled(ahead, 'the next turn of the loop awaits it');
-        yield bytes;
+        windowBytes = mayReadAhead ? WINDOW_BYTES : CELL_BYTES;
+        yield* borrowPortion(bytes, main);
       }
     } finally {
       release();
@@ -134,5 +139,6 @@ export function offeredDownload(
       release();
     };
   };
-  return { lengthBytes, bytes: releasing(portions(), release), retain };
+  const { bytes, take } = new BorrowedBufferBody(lengthBytes, releasing(portions(), release));
+  return { lengthBytes, bytes, take, windowBytes: () => windowBytes, retain };
 }

@@ -3,7 +3,7 @@
 
 import type { Credential, CredentialEntry } from '../../auth/credentials.ts';
 import type { OperationName } from '../../contracts/operations.ts';
-import type { DigestAlgorithm, DigestClaim } from '../../base/core/body.ts';
+import type { DigestAlgorithm, DigestClaim, SenderSpeed } from '../../base/core/body.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { AccessRecord } from '../gateway/access-record.ts';
 import type { GatewayOptions } from '../gateway/gateway.ts';
@@ -87,6 +87,12 @@ export interface UploadOffer {
   readonly claims: readonly EncodedClaim[];
 }
 
+export interface UploadRead {
+  readonly id: number;
+  /** Present if the reader borrows the chunks (`BodyBytes`). */
+  readonly sender: SenderSpeed | undefined;
+}
+
 export interface UploadPortion {
   readonly bytes: Uint8Array;
   /** Present in the last portion. */
@@ -147,7 +153,13 @@ export interface Report {
   readonly traffic: Traffic;
 }
 
-export interface MainMethods {
+/** Both threads have this method. */
+export interface PoolMethods {
+  /** Takes an empty buffer in exchange for one that has carried a portion of a body. */
+  refill(spare: { bytes: Uint8Array }): void;
+}
+
+export interface MainMethods extends PoolMethods {
   call(call: Call): Promise<CallAnswer>;
   abort(signalId: number): void;
   readDownload(id: number): Promise<DownloadPortion>;
@@ -171,7 +183,8 @@ export interface MainMethods {
   log(line: string): void;
 }
 
-export interface WorkerMethods {
+export interface WorkerMethods extends PoolMethods {
+  ping(none: undefined): void;
   listen(listener: { address: ListenAddress; certificate: Certificate }): Promise<void>;
   secure(certificate: Certificate): Promise<void>;
   setState(state: NodeState): void;
@@ -181,7 +194,7 @@ export interface WorkerMethods {
   releaseMemory(none: undefined): void;
   /** Resolves with whether the running requests ended within the limit. */
   drain(limitMs: number): Promise<boolean>;
-  readUpload(id: number): Promise<UploadPortion>;
+  readUpload(read: UploadRead): Promise<UploadPortion>;
   /** Sends a `report` before it answers. */
   reportNow(none: undefined): void;
   /** Resolves when all connections have ended and everything is reported. */

@@ -27,7 +27,7 @@ export async function answerJoin(
   { url, method, contentLength, remoteAddress, upload }: JoinCall,
   worker: Channel<WorkerMethods>,
 ): Promise<JoinAnswer | undefined> {
-  const { bytes } = offeredBody(upload, (id) => worker.ask('readUpload', id));
+  const { bytes } = offeredBody(upload, worker);
   let answer: JoinAnswer = { status: 500, headers: {}, text: '' };
   const isAnswered = await join?.(
     {

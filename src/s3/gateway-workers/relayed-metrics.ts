@@ -74,47 +74,34 @@ export class CollectedMetrics implements Metrics {
   }
 }
 
-/** On the main thread: the metrics of one of several gateway threads. Its gauges are parts of a sum. */
+/** On the main thread: the metrics of one worker. Its gauges are parts of a sum. */
 export class ThreadMetrics {
   readonly #metrics: Metrics;
-  readonly #sums: Map<string, number>;
-  readonly #parts = new Map<string, { value: number; gauge: GaugeMetric; labels: Labels }>();
+  readonly #worker: number;
+  readonly #gauges = new Map<string, Series>();
 
-  /** All threads share `sums`. */
-  constructor(metrics: Metrics, sums: Map<string, number>) {
+  constructor(metrics: Metrics, worker: number) {
     this.#metrics = metrics;
-    this.#sums = sums;
+    this.#worker = worker;
   }
 
-  gauge(name: string, help: string, labelNames?: readonly string[]): GaugeMetric {
-    const gauge = this.#metrics.gauge(name, help, labelNames);
-    return {
-      set: (value, labels = {}) => this.#setPart(keyOf(name, labels), { value, gauge, labels }),
-      clear: () => this.clearGauges(gauge),
-    };
-  }
-
-  add({ metric, labels, values }: Series): void {
+  add(series: Series): void {
+    const { metric, labels, values } = series;
     const { name, help, labelNames } = metric;
     const [first = 0] = values;
     if (metric.kind === 'histogram') {
       const histogram = this.#metrics.histogram(name, help, metric.buckets, labelNames);
       for (const value of values) histogram.observe(value, labels);
     } else if (metric.kind === 'counter') this.#metrics.counter(name, help, labelNames).add(first, labels);
-    else this.gauge(name, help, labelNames).set(first, labels);
+    else {
+      this.#metrics.gauge(name, help, labelNames, this.#worker).set(first, labels);
+      this.#gauges.set(keyOf(name, labels), series);
+    }
   }
 
-  /** Removes this thread's share from one gauge, or from all gauges. */
-  clearGauges(only?: GaugeMetric): void {
-    for (const [key, { gauge, labels }] of this.#parts)
-      if ((only ?? gauge) === gauge) this.#setPart(key, { value: 0, gauge, labels });
-  }
-
-  #setPart(key: string, part: { value: number; gauge: GaugeMetric; labels: Labels }): void {
-    const sum = (this.#sums.get(key) ?? 0) - (this.#parts.get(key)?.value ?? 0) + part.value;
-    this.#parts.set(key, part);
-    this.#sums.set(key, sum);
-    part.gauge.set(sum, part.labels);
+  /** Removes this worker's share from all gauges. */
+  clearGauges(): void {
+    for (const series of this.#gauges.values()) this.add({ ...series, values: [0] });
   }
 }
 

@@ -3,24 +3,36 @@
 // The main thread asks for each portion. So a body is not read, and no `100 Continue` is sent, before the
 // service has authorized the request and reserved its memory, and a slow disk slows the client down.
 
-import type { DigestClaim, IncomingBody } from '../../base/core/body.ts';
+import type { DigestClaim, IncomingBody, SenderSpeed } from '../../base/core/body.ts';
+import { bodyBuffers } from '../../base/core/buffer-pool.ts';
+import { CollectedBytes } from '../../base/core/collected-bytes.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
-import { afterTurn } from '../../base/platform/clock.ts';
-import { movableBytes } from './channel.ts';
-import type { EncodedClaim, UploadOffer, UploadPortion } from './protocol.ts';
+import { afterTurn, type Clock } from '../../base/platform/clock.ts';
+import { movableBytes, type Channel } from './channel.ts';
+import { borrowPortion } from './portions.ts';
+import type { EncodedClaim, UploadOffer, UploadPortion, UploadRead, WorkerMethods } from './protocol.ts';
 
 /** A portion ends with the chunk that reaches this size. */
 const PORTION_BYTES = 256 * 1024;
+/** The same for a fast upload of an object, which is encoded in runs of this size. */
+const FAST_PORTION_BYTES = 1024 * 1024;
+/** The main thread cannot say that a sender has become slow while it waits for a portion. */
+const SLOW_READ_MS = 250;
 
 /** In a worker: the bodies that the main thread may read. */
 export class OfferedUploads {
   readonly #open = new Map<number, UploadReader>();
+  readonly #clock: Clock;
   #lastId = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   /** Offers a body until the promise of `use` has settled. */
   async offer<T>(body: IncomingBody, use: (offer: UploadOffer) => Promise<T>): Promise<T> {
     const id = (this.#lastId += 1);
-    const reader = new UploadReader(body);
+    const reader = new UploadReader(body, this.#clock);
     this.#open.set(id, reader);
     try {
       const { lengthBytes, announced } = body;
@@ -31,24 +43,35 @@ export class OfferedUploads {
     }
   }
 
-  read(id: number): Promise<UploadPortion> {
-    return this.#open.get(id)?.read() ?? Promise.reject(abandoned());
+  read({ id, sender }: UploadRead): Promise<UploadPortion> {
+    return this.#open.get(id)?.read(sender) ?? Promise.reject(abandoned());
   }
 }
 
-class UploadReader {
+class UploadReader implements SenderSpeed {
+  readonly #clock: Clock;
   readonly #body: IncomingBody;
   #chunks: AsyncIterator<Uint8Array> | undefined;
   /** A read that the last portion did not wait for. */
   #next: Promise<IteratorResult<Uint8Array>> | undefined;
   #readBytes = 0;
+  #sender: SenderSpeed | undefined;
+  #askedMs = 0;
   #rejectRead: ((error: Error) => void) | undefined;
 
-  constructor(body: IncomingBody) {
+  constructor(body: IncomingBody, clock: Clock) {
     this.#body = body;
+    this.#clock = clock;
   }
 
-  read(): Promise<UploadPortion> {
+  get isSlow(): boolean {
+    return this.#sender?.isSlow !== false || this.#clock.monotonicMs() - this.#askedMs >= SLOW_READ_MS;
+  }
+
+  read(sender: SenderSpeed | undefined): Promise<UploadPortion> {
+    this.#sender = sender;
+    this.#askedMs = this.#clock.monotonicMs();
+    if (this.#chunks === undefined && sender !== undefined) this.#body.bytes.borrow?.(this);
     return new Promise<UploadPortion>((resolve, reject) => {
       this.#rejectRead = reject;
       this.#gather().then(resolve, reject);
@@ -63,8 +86,8 @@ class UploadReader {
   /** Waits for one chunk, and adds those that are already there. The last bytes wait for the trailer. */
   async #gather(): Promise<UploadPortion> {
     this.#chunks ??= this.#body.bytes[Symbol.asyncIterator]();
-    const parts: Uint8Array[] = [];
-    const fullAtBytes = this.#readBytes + PORTION_BYTES;
+    const parts = new CollectedBytes(Infinity, Infinity);
+    const fullAtBytes = this.#readBytes + (this.isSlow ? PORTION_BYTES : FAST_PORTION_BYTES);
     let turnEnd: Promise<undefined> | undefined;
     while (this.#readBytes < fullAtBytes) {
       this.#next ??= this.#chunks.next();
@@ -72,37 +95,41 @@ class UploadReader {
       const step = await (waits ? this.#next : Promise.race([this.#next, (turnEnd ??= endOfTurn())]));
       if (step === undefined) break;
       this.#next = undefined;
-      if (step.done === true) return { bytes: joined(parts), claims: this.#body.claims().map(encodeClaim) };
-      parts.push(step.value);
+      if (step.done === true)
+        return { bytes: this.#join(parts), claims: this.#body.claims().map(encodeClaim) };
+      parts.add(step.value);
       this.#readBytes += step.value.length;
     }
-    return { bytes: joined(parts) };
+    return { bytes: this.#join(parts) };
+  }
+
+  /** Only a reader that borrows the chunks returns them to the pool. */
+  #join(parts: CollectedBytes): Uint8Array {
+    const bytes =
+      this.#sender === undefined ? movableBytes(parts.length) : bodyBuffers.takeAway(parts.length);
+    parts.copyTo(bytes);
+    parts.release();
+    return bytes;
   }
 }
 
 /** On the main thread: the body that a worker has offered. */
-export function offeredBody(offer: UploadOffer, read: (id: number) => Promise<UploadPortion>): IncomingBody {
+export function offeredBody(offer: UploadOffer, worker: Channel<WorkerMethods>): IncomingBody {
+  const { id, lengthBytes, announced } = offer;
   let { claims } = offer;
+  let sender: SenderSpeed | undefined;
   async function* portions(): AsyncGenerator<Uint8Array> {
     let portion: UploadPortion;
     do {
-      portion = await read(offer.id);
-      if (portion.bytes.length > 0) yield portion.bytes;
+      portion = await worker.ask('readUpload', { id, sender: sender && { isSlow: sender.isSlow } });
+      if (portion.bytes.length === 0) continue;
+      if (sender === undefined) yield portion.bytes;
+      else yield* borrowPortion(portion.bytes, worker);
     } while (portion.claims === undefined);
     claims = portion.claims;
   }
-  const { lengthBytes, announced } = offer;
-  return { lengthBytes, announced, bytes: portions(), claims: () => claims.map(decodeClaim) };
-}
-
-function joined(parts: readonly Uint8Array[]): Uint8Array {
-  const bytes = movableBytes(parts.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
-  for (const part of parts) {
-    bytes.set(part, at);
-    at += part.length;
-  }
-  return bytes;
+  const bytes = Object.assign(portions(), { borrow: (speed: SenderSpeed) => void (sender = speed) });
+  return { lengthBytes, announced, bytes, claims: () => claims.map(decodeClaim) };
 }
 
 function endOfTurn(): Promise<undefined> {

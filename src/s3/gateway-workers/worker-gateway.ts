@@ -29,6 +29,7 @@ import type {
   MainMethods,
   NodeState,
   UploadPortion,
+  UploadRead,
   WorkerMethods,
   WorkerSettings,
 } from './protocol.ts';
@@ -51,7 +52,7 @@ export class WorkerGateway implements WorkerMethods {
   readonly #environment: NodeJS.ProcessEnv;
   readonly #gate: RequestGate;
   readonly #metrics: CollectedMetrics;
-  readonly #uploads = new OfferedUploads();
+  readonly #uploads: OfferedUploads;
   readonly #traffic = new TrafficMeter();
   #state: NodeState = { pressure: undefined, nodeHosts: [] };
   #certificate = '';
@@ -70,6 +71,7 @@ export class WorkerGateway implements WorkerMethods {
     this.#main = main;
     this.#runtime = runtime;
     this.#environment = environment;
+    this.#uploads = new OfferedUploads(runtime.clock);
     this.#gate = new RequestGate(runtime.clock);
     this.#metrics = new CollectedMetrics(
       (options) => main.ask('renderMetrics', options),
@@ -111,8 +113,16 @@ export class WorkerGateway implements WorkerMethods {
     return this.#gate.drain(limitMs);
   }
 
-  readUpload(id: number): Promise<UploadPortion> {
-    return this.#uploads.read(id);
+  readUpload(read: UploadRead): Promise<UploadPortion> {
+    return this.#uploads.read(read);
+  }
+
+  refill({ bytes }: Parameters<WorkerMethods['refill']>[0]): void {
+    bodyBuffers.refill(bytes);
+  }
+
+  ping(): void {
+    // The answer shows that the event loop runs.
   }
 
   reportNow(): void {

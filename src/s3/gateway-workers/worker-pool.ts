@@ -1,4 +1,4 @@
-// Runs the gateway of the HTTPS port on worker threads (`[s3] workers`), and restarts a worker that ends.
+// Runs the gateway of the HTTPS port on worker threads (`[s3] workers`), and restarts one that ends or hangs.
 //
 // The main thread keeps the listening socket, and its native TLS front passes each new connection to a
 // worker. While no worker is running, the gateway of the main thread serves new connections.
@@ -21,7 +21,7 @@ import type { GatewayOptions } from '../gateway/gateway.ts';
 import type { GateFollower, RequestGate } from '../gateway/request-gate.ts';
 import { settledWithin, within, type Timer } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import type { CounterMetric, GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
+import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts';
 import { SecuredSocket } from '../../base/platform/secured-socket.ts';
 import { supervise } from '../../base/platform/task.ts';
 import {
@@ -50,8 +50,7 @@ export class WorkerPool implements GateFollower {
   readonly #plan: PoolPlan;
   readonly #threads = new Set<WorkerThread>();
   readonly #serving = new Set<WorkerThread>();
-  readonly #gaugeSums = new Map<string, number>();
-  readonly #metrics: Metrics;
+  readonly #endReports: (() => void) | undefined;
   readonly #servingGauge: GaugeMetric;
   readonly #failures: CounterMetric;
   #components: Components | undefined;
@@ -62,7 +61,7 @@ export class WorkerPool implements GateFollower {
   constructor(plan: PoolPlan) {
     const { metrics } = plan;
     this.#plan = plan;
-    this.#metrics = this.#metricsOfMainThread();
+    this.#endReports = metrics.beforeRender?.(() => this.#collectReports());
     this.#servingGauge = metrics.gauge('predastore_s3_workers', 'Gateway worker threads that are serving');
     this.#failures = metrics.counter(
       'predastore_s3_worker_failures_total',
@@ -70,10 +69,9 @@ export class WorkerPool implements GateFollower {
     );
   }
 
-  /** Serves the workers with these components. Returns the options for the gateway of the main thread. */
-  connect(options: GatewayOptions, isLogged: Components['isLogged']): GatewayOptions {
-    this.#components = { ...options, metrics: this.#metrics, isLogged };
-    return this.#components;
+  /** Serves the workers with these components. */
+  connect(components: Components): void {
+    this.#components = components;
   }
 
   /** Sets the certificate for new connections. Call it before `start`, and after each renewal. */
@@ -124,11 +122,12 @@ export class WorkerPool implements GateFollower {
     const { gate, clock } = this.#plan;
     this.#isClosed = true;
     this.#stateTimer?.cancel();
+    this.#endReports?.();
     gate.follower = undefined;
     await Promise.all(
       [...this.#threads].map(async (thread) => {
         await settledWithin(clock, drainMs + ANSWER_MARGIN_MS, thread.channel.ask('close', drainMs));
-        await thread.terminate();
+        await settledWithin(clock, ANSWER_MARGIN_MS, thread.terminate());
       }),
     );
   }
@@ -147,6 +146,7 @@ export class WorkerPool implements GateFollower {
       await thread.terminate();
       throw wrapError('internal', `gateway worker ${worker} did not start`, (await thread.ended) ?? error);
     }
+    thread.watch(this.#plan.clock);
     this.#serving.add(thread);
     this.#servingGauge.set(this.#serving.size);
   }
@@ -161,7 +161,7 @@ export class WorkerPool implements GateFollower {
       hasConsole: options.console !== undefined,
       isTracing: options.tracer !== undefined,
     };
-    return new WorkerThread(settings, components, new ThreadMetrics(this.#plan.metrics, this.#gaugeSums));
+    return new WorkerThread(settings, components, new ThreadMetrics(this.#plan.metrics, worker));
   }
 
   #onEnded(thread: WorkerThread, end: { worker: number; address: ListenAddress; error: unknown }): void {
@@ -194,19 +194,9 @@ export class WorkerPool implements GateFollower {
   }
 
   /** A scrape includes every request that a worker has finished before it. */
-  #metricsOfMainThread(): Metrics {
-    const { metrics, clock } = this.#plan;
-    const own = new ThreadMetrics(metrics, this.#gaugeSums);
-    return {
-      counter: (...declaration) => metrics.counter(...declaration),
-      histogram: (...declaration) => metrics.histogram(...declaration),
-      gauge: (...declaration) => own.gauge(...declaration),
-      render: async (options) => {
-        const reports = [...this.#serving].map(({ channel }) => channel.ask('reportNow', undefined));
-        await settledWithin(clock, ANSWER_MARGIN_MS, Promise.allSettled(reports));
-        return metrics.render(options);
-      },
-    };
+  async #collectReports(): Promise<void> {
+    const reports = [...this.#serving].map(({ channel }) => channel.ask('reportNow', undefined));
+    await settledWithin(this.#plan.clock, ANSWER_MARGIN_MS, Promise.allSettled(reports));
   }
 }
 

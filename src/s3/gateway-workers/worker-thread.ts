@@ -2,13 +2,21 @@
 // it held when it ends.
 
 import { Worker } from 'node:worker_threads';
+import { bodyBuffers } from '../../base/core/buffer-pool.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { lagFree, type Clock, type Timer } from '../../base/platform/clock.ts';
 import { lineWriter } from '../../base/platform/json-logger.ts';
+import { settled } from '../../base/platform/task.ts';
 import type { GatewayOptions } from '../gateway/gateway.ts';
 import { CallServer, type CallTarget } from './call-server.ts';
 import { Channel } from './channel.ts';
 import type { MainMethods, WorkerMethods, WorkerSettings } from './protocol.ts';
 import { answerJoin } from './relayed-join.ts';
 import type { ThreadMetrics } from './relayed-metrics.ts';
+
+const PING_MS = 2_000;
+/** A worker that hangs still gets new connections, so it is given far less time than a client waits. */
+const MISSED_PINGS_MAX = 5;
 
 /** The components that serve the workers. They are replaced when the node restarts them. */
 export type Components = GatewayOptions & CallTarget;
@@ -18,23 +26,43 @@ export class WorkerThread {
   /** Resolves when the thread has ended, with the error that ended it if there was one. */
   readonly ended: Promise<unknown>;
   readonly #thread: Worker;
+  #failure: unknown;
+  #pingTimer: Timer | undefined;
 
   constructor(settings: WorkerSettings, components: () => Components, metrics: ThreadMetrics) {
     const thread = new Worker(new URL('worker-entry.js', import.meta.url), { workerData: settings });
     this.#thread = thread;
     this.channel = new Channel(thread);
-    const calls = new CallServer((id) => this.channel.ask('readUpload', id));
+    const calls = new CallServer(this.channel);
     thread.on('message', this.channel.serve(this.#methods(components, calls, metrics)));
     this.ended = new Promise((resolve) => {
-      let failure: unknown;
-      thread.on('error', (error) => (failure ??= error));
+      thread.on('error', (error) => (this.#failure ??= error));
       thread.once('exit', () => {
-        resolve(failure);
+        resolve(this.#failure);
+        this.#pingTimer?.cancel();
         this.channel.close();
         calls.close();
         metrics.clearGauges();
       });
     });
+  }
+
+  /** Ends the thread once its event loop stands still. Pings are counted, so a pause of the process is one. */
+  watch(clock: Clock): void {
+    let missed = 0;
+    const ping = (): void => {
+      if (missed === MISSED_PINGS_MAX) {
+        const problem = `it has not answered for ${(MISSED_PINGS_MAX * PING_MS) / 1000} s`;
+        this.#failure ??= new PredastoreError('internal', problem);
+        settled(this.terminate(), 'the pool reports the end of the thread');
+        return;
+      }
+      missed += 1;
+      const answered = this.channel.ask('ping', undefined).then(() => (missed = 0));
+      settled(answered, 'the pool reports the end of the thread');
+      this.#pingTimer = lagFree(clock).after(PING_MS, ping);
+    };
+    ping();
   }
 
   async terminate(): Promise<void> {
@@ -47,6 +75,7 @@ export class WorkerThread {
       abort: (id) => calls.abort(id),
       readDownload: (id) => calls.downloads.read(id),
       releaseDownload: (id) => calls.downloads.release(id),
+      refill: ({ bytes }) => bodyBuffers.refill(bytes),
       findKey: async ({ id, sessionToken, heldMs }) =>
         components().credentials.find(id, sessionToken, heldMs),
       mayOperate: async ({ context, operation }) =>
