@@ -1,5 +1,5 @@
-// The dependencies that object operations receive from their process. Reading and writing blobs needs only
-// the `BlobContext`.
+// The dependencies that object operations receive from their process. Writing blobs needs only the
+// `BlobContext`, and reading them the `BlobReadContext`, which a gateway worker has too.
 
 import type { KeyLocks } from '../base/platform/key-locks.ts';
 import type { ChangeDelays } from '../metadata/leases/change-delays.ts';
@@ -9,7 +9,7 @@ import type { BlobPins } from '../metadata/quorum/blob-pins.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import type { ErasureCode } from '../storage/shards/erasure/reed-solomon.ts';
-import type { ShardClient } from '../storage/shards/shard-client.ts';
+import type { ShardClient, ShardReads } from '../storage/shards/shard-client.ts';
 import type { PlacementRing } from '../storage/placement/pool.ts';
 import type { PlacementRules } from '../storage/placement/wanted-layout.ts';
 import type { WriteRoom } from '../storage/placement/write-room.ts';
@@ -34,7 +34,7 @@ export interface ObjectContext extends BlobContext {
   readonly recordProbe?: RecordProbe;
 }
 
-export interface BlobContext extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
+export interface BlobContext extends BlobReadContext, Pick<Runtime, 'random'> {
   readonly self: NodeId;
   /** They and the ring may change between two reads. */
   readonly rules: PlacementRules;
@@ -42,9 +42,13 @@ export interface BlobContext extends Pick<Runtime, 'clock' | 'logger' | 'random'
   /** Absent: there is room everywhere. */
   readonly room?: WriteRoom;
   readonly overflows?: Pick<OverflowReports, 'report'>;
-  readonly erasureCode: (k: number, m: number) => ErasureCode;
   readonly shards: ShardClient;
-  /** Shared by the whole process. */
+}
+
+export interface BlobReadContext extends Pick<Runtime, 'clock' | 'logger'> {
+  readonly erasureCode: (k: number, m: number) => ErasureCode;
+  readonly shards: ShardReads;
+  /** Shared by the whole thread. */
   readonly bodyTurns: Pick<BodyTurns, 'begin'>;
   /** Absent: only the reclaim grace protects a running read. */
   readonly pins?: Pick<BlobPins, 'pin'>;

@@ -45,7 +45,7 @@ import {
 import { readBlob } from './short-read.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { BlobPin } from '../../metadata/quorum/blob-pins.ts';
-import type { BlobContext } from '../object-context.ts';
+import type { BlobReadContext } from '../object-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
 
 export interface DownloadPlan {
@@ -75,7 +75,7 @@ const REPLACED_INTERVAL_MS = RECLAIM_GRACE_MIN_MS / 2;
 const ABANDONED_MS = 3 * STREAM_PROGRESS_TIMEOUT_MS;
 
 /** Like `openRange`, within the memory budget. Throws `overloaded` when the budget has no room. */
-export function openDownload(context: BlobContext, plan: DownloadPlan): MaybePromise<OpenRange> {
+export function openDownload(context: BlobReadContext, plan: DownloadPlan): MaybePromise<OpenRange> {
   const { range, admission } = plan;
   if (admission === undefined) return openRange(context, plan.blobs, range, plan.followed);
   if (range.end - range.start > CELL_BYTES) return openReserved(context, plan, admission);
@@ -83,7 +83,7 @@ export function openDownload(context: BlobContext, plan: DownloadPlan): MaybePro
   return readRangeWith(readerOf(context, plan), plan.blobs, range, plan.followed);
 }
 
-function readerOf(context: BlobContext, { cache }: DownloadPlan): BlobReader {
+function readerOf(context: BlobReadContext, { cache }: DownloadPlan): BlobReader {
   if (cache === undefined)
     return (blob, range, findSuccessor) => readBlob(context, blob, range, findSuccessor);
   return (blob, range, findSuccessor) =>
@@ -91,7 +91,7 @@ function readerOf(context: BlobContext, { cache }: DownloadPlan): BlobReader {
 }
 
 async function openReserved(
-  context: BlobContext,
+  context: BlobReadContext,
   plan: DownloadPlan,
   admission: BodyAdmission,
 ): Promise<OpenRange> {
@@ -124,7 +124,7 @@ async function openReserved(
 }
 
 /** Opens the range up to `end`. Long ranges bypass the cache, so that they do not empty it. */
-async function openFirst(context: BlobContext, plan: DownloadPlan, end: number): Promise<OpenRange> {
+async function openFirst(context: BlobReadContext, plan: DownloadPlan, end: number): Promise<OpenRange> {
   const { blobs, range, followed, cache } = plan;
   if (cache === undefined || end < range.end || range.end - range.start > SHORT_BODY_BYTES_MAX)
     return openPinnedRange(context, blobs, { start: range.start, end }, followed);
@@ -132,7 +132,7 @@ async function openFirst(context: BlobContext, plan: DownloadPlan, end: number):
 }
 
 interface DownloadParts {
-  readonly context: BlobContext;
+  readonly context: BlobReadContext;
   readonly plan: DownloadPlan;
   readonly admission: BodyAdmission;
   readonly reservation: Reservation;

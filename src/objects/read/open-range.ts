@@ -20,7 +20,7 @@ import type { FollowedBlobs } from './followed-blobs.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { BlobPin } from '../../metadata/quorum/blob-pins.ts';
-import type { BlobContext } from '../object-context.ts';
+import type { BlobReadContext } from '../object-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
 
 export type WindowedBody = OutgoingBody & Required<Pick<OutgoingBody, 'take'>>;
@@ -44,7 +44,7 @@ export type OpenRange = OpenShards | { readonly kind: 'gone' };
  * pinned until the body ends, fails or is closed.
  */
 export async function openRange(
-  context: BlobContext,
+  context: BlobReadContext,
   blobs: readonly BlobRecord[],
   range: ByteRange,
   followed?: FollowedBlobs,
@@ -66,7 +66,7 @@ export async function openRange(
 
 /** Like `openRange`, for a caller that has its own pin. */
 export function openPinnedRange(
-  context: BlobContext,
+  context: BlobReadContext,
   blobs: readonly BlobRecord[],
   range: ByteRange,
   followed?: FollowedBlobs,

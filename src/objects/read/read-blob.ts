@@ -27,7 +27,7 @@ import { ReadSession } from './read-session.ts';
 import { columnsOf, emptyCells, rebuiltCells, storedBytes } from './rebuilt-cells.ts';
 import { rebuiltRun } from './rebuilt-run.ts';
 import { ShardChoice } from './shard-choice.ts';
-import type { BlobContext } from '../object-context.ts';
+import type { BlobReadContext } from '../object-context.ts';
 import { PORTION_BYTES, type Progress } from '../body-turns.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import { chunksOf, type ByteRange, type Portion } from '../../base/core/body.ts';
@@ -58,7 +58,7 @@ export type FindSuccessor = () => BlobRecord | undefined;
 
 /** Opens a non-empty range of a blob. Throws `shards-unavailable` when fewer than K shards can be reached. */
 export function openBlob(
-  context: BlobContext,
+  context: BlobReadContext,
   blob: BlobRecord,
   range: ByteRange,
   findSuccessor?: FindSuccessor,
@@ -68,7 +68,7 @@ export function openBlob(
 
 /** Like `openBlob`, without the shards that `choice` has excluded. */
 export async function openChosen(
-  context: BlobContext,
+  context: BlobReadContext,
   choice: ShardChoice,
   range: ByteRange,
   findSuccessor: FindSuccessor | undefined,
@@ -95,7 +95,7 @@ function hasSameShards(one: BlobRecord, other: BlobRecord): boolean {
 type Run = Generator<Uint8Array[] | ShardSource | Promise<unknown>, void>;
 
 class BlobReading {
-  readonly #context: BlobContext;
+  readonly #context: BlobReadContext;
   readonly #findSuccessor: FindSuccessor | undefined;
   #choice: ShardChoice;
   /** The session that is being read or opened, and its hedges. */
@@ -105,7 +105,7 @@ class BlobReading {
   #reviewMs = REVIEW_MS;
   #isClosed = false;
 
-  constructor(context: BlobContext, choice: ShardChoice, findSuccessor: FindSuccessor | undefined) {
+  constructor(context: BlobReadContext, choice: ShardChoice, findSuccessor: FindSuccessor | undefined) {
     this.#context = context;
     this.#findSuccessor = findSuccessor;
     this.#choice = choice;

@@ -6,7 +6,7 @@
 //   E3. Only an error excludes a shard. The shard client bounds every wait.
 
 import { errorCodeOf } from '../../base/core/errors.ts';
-import type { BlobContext } from '../object-context.ts';
+import type { BlobReadContext } from '../object-context.ts';
 import type { ReadPlan, SourcePlan } from './read-plan.ts';
 import type { ShardChoice } from './shard-choice.ts';
 import { ShardSource } from './shard-source.ts';
@@ -19,13 +19,13 @@ export class ReadSession {
   state: 'waiting' | 'ready' | 'ended' = 'waiting';
   /** Resolves when the current wait is over. It never rejects. */
   waited: Promise<void>;
-  readonly #context: BlobContext;
+  readonly #context: BlobReadContext;
   readonly #choice: ShardChoice;
   /** In the order of the plan. */
   readonly #waits: ShardWait[] = [];
 
   /** A hedge is ready only with the first bytes of every shard, because opening one may touch no disk. */
-  constructor(context: BlobContext, choice: ShardChoice, plan: ReadPlan, role: 'first' | 'hedge') {
+  constructor(context: BlobReadContext, choice: ShardChoice, plan: ReadPlan, role: 'first' | 'hedge') {
     this.#context = context;
     this.#choice = choice;
     this.plan = plan;

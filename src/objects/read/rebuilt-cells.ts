@@ -9,7 +9,7 @@ import {
   type BlobShape,
   type Stripe,
 } from '../../storage/placement/stripes.ts';
-import type { BlobContext } from '../object-context.ts';
+import type { BlobReadContext } from '../object-context.ts';
 
 interface GatheredStripe {
   readonly stripe: Stripe;
@@ -40,7 +40,7 @@ export function emptyCells(shape: BlobShape, stripe: Stripe, columns: ByteRange)
 
 /** The parts of the stripe's data cells that lie in the range. They are valid until the iteration ends. */
 export function* rebuiltCells(
-  context: BlobContext,
+  context: BlobReadContext,
   { k, m }: BlobShape,
   { stripe, columns, cells }: GatheredStripe,
   range: ByteRange,

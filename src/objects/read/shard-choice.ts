@@ -12,7 +12,7 @@ import type { PeerLatency } from '../../storage/shards/client/peer-latency.ts';
 import type { ShardOnDisks } from '../../base/core/shard-key.ts';
 import { shardOf } from '../../storage/placement/blob-layout.ts';
 import { shapeOf, type BlobShape } from '../../storage/placement/stripes.ts';
-import type { BlobContext } from '../object-context.ts';
+import type { BlobReadContext } from '../object-context.ts';
 import { planRead, type ReadPlan, type ShardAvailability, type SourcePlan } from './read-plan.ts';
 import { readAsTrial } from './trial-read.ts';
 
@@ -23,7 +23,7 @@ const NEARLY_DONE_MS = 500;
 export class ShardChoice {
   readonly blob: BlobRecord;
   readonly shape: BlobShape;
-  readonly #context: BlobContext;
+  readonly #context: BlobReadContext;
   #excluded = NONE;
   /** Shards that another read is still waiting for. They are left out, but have not failed. */
   #late: readonly number[] = [];
@@ -35,7 +35,7 @@ export class ShardChoice {
   /** Preferred as the cause of giving up, because the reader may have that node probed again. */
   #unreachable: unknown;
 
-  constructor(context: BlobContext, blob: BlobRecord) {
+  constructor(context: BlobReadContext, blob: BlobRecord) {
     this.#context = context;
     this.blob = blob;
     this.shape = shapeOf(blob);

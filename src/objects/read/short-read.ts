@@ -28,7 +28,7 @@ import {
   stripesOf,
   type BlobShape,
 } from '../../storage/placement/stripes.ts';
-import type { BlobContext } from '../object-context.ts';
+import type { BlobReadContext } from '../object-context.ts';
 import { openChosen, type FindSuccessor } from './read-blob.ts';
 import type { ReadPlan, SourcePlan } from './read-plan.ts';
 import { columnsOf, emptyCells, rebuiltCells } from './rebuilt-cells.ts';
@@ -44,7 +44,7 @@ export type BlobBytes =
 
 /** Like `openBlob`, but returns the whole range. It never throws synchronously. */
 export function readBlob(
-  context: BlobContext,
+  context: BlobReadContext,
   blob: BlobRecord,
   range: ByteRange,
   findSuccessor?: FindSuccessor,
@@ -53,7 +53,7 @@ export function readBlob(
 }
 
 class ShortRead {
-  readonly #context: BlobContext;
+  readonly #context: BlobReadContext;
   readonly #choice: ShardChoice;
   readonly #range: ByteRange;
   readonly #findSuccessor: FindSuccessor | undefined;
@@ -66,7 +66,7 @@ class ShortRead {
   #timer: Timer | undefined;
 
   constructor(
-    context: BlobContext,
+    context: BlobReadContext,
     choice: ShardChoice,
     range: ByteRange,
     findSuccessor: FindSuccessor | undefined,

@@ -5,7 +5,7 @@ import type { ByteRange } from '../../base/core/body.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { KIB, MIB } from '../../base/core/limits.ts';
 import type { ShardOnDisks } from '../../base/core/shard-key.ts';
-import type { BlobContext } from '../object-context.ts';
+import type { BlobReadContext } from '../object-context.ts';
 import { ShardSource } from './shard-source.ts';
 import { ShardWait } from './shard-wait.ts';
 
@@ -15,7 +15,7 @@ const BYTES_MIN = 128 * KIB;
 const BYTES_MAX = 4 * MIB;
 
 export async function readAsTrial(
-  { clock, shards, logger }: BlobContext,
+  { clock, shards, logger }: BlobReadContext,
   node: NodeId,
   key: ShardOnDisks,
   { start, end }: ByteRange,

@@ -152,6 +152,9 @@ export interface ShardClient {
   close(): Promise<void>;
 }
 
+/** The part that the read of a blob needs. */
+export type ShardReads = Pick<ShardClient, 'get' | 'read' | 'condition' | 'pace' | 'isLocal'>;
+
 /**
  * The shard operations of one node. remote-peer.ts implements them for a remote node, and
  * storage/stored-shards.ts for the local one. The wire protocol forwards calls from the first to the second.

@@ -15,7 +15,7 @@ import { FRAGMENT_BODY_BYTES } from '../../../base/core/limits.ts';
 import { nextTurn } from '../../../base/platform/clock.ts';
 import type { CounterMetric, Metrics } from '../../../base/platform/metrics.ts';
 import { messageOf } from '../../../base/core/errors.ts';
-import type { BlobContext } from '../../object-context.ts';
+import type { BlobReadContext } from '../../object-context.ts';
 import type { FindSuccessor } from '../read-blob.ts';
 import { readBlob, type BlobBytes } from '../short-read.ts';
 import { fragmentsOf, type Fill, type FragmentCache, type Span } from './fragment-cache.ts';
@@ -43,7 +43,7 @@ export interface CachedRead {
 }
 
 export class CachedReads {
-  readonly #context: BlobContext;
+  readonly #context: BlobReadContext;
   readonly #cache: FragmentCache;
   readonly #isCongested: () => boolean;
   readonly #sequences: SequentialRanges;
@@ -53,7 +53,7 @@ export class CachedReads {
   readonly #readsAhead = new Set<Promise<void>>();
   #isStopped = false;
 
-  constructor(context: BlobContext, { cache, metrics, isCongested }: CachedReadsOptions) {
+  constructor(context: BlobReadContext, { cache, metrics, isCongested }: CachedReadsOptions) {
     this.#context = context;
     this.#cache = cache;
     this.#isCongested = isCongested;
