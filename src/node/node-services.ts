@@ -42,7 +42,7 @@ import type { ServedCertificate } from '../net/pki/served-certificate.ts';
 import type { LocalRole } from '../cluster/members/local-role.ts';
 import type { MetadataMembers } from '../cluster/members/metadata-members.ts';
 import type { S3Endpoint } from '../s3/endpoint/s3-endpoint.ts';
-import { gatewayOptionsOf, type GatewayPlan } from './start/start-gateway.ts';
+import { gatewayOptionsOf, shardSourcesOf, type GatewayPlan } from './start/start-gateway.ts';
 import {
   startFirstCatchUp,
   startHealthMonitor,
@@ -124,6 +124,7 @@ interface GatewayParts {
   /** Absent: this process has no view of the buckets, and the nodes that it calls write their logs. */
   readonly buckets?: GatewayPlan['buckets'];
   readonly join?: GatewayPlan['join'];
+  readonly sources?: GatewayPlan['sources'];
 }
 
 /** What the process provides. It outlives a restart of the components. */
@@ -274,7 +275,8 @@ export class NodeServices {
         any: withMd5Always(await this.#startClient({ bus }, identities)),
         isWithdrawn: service.isWithdrawn,
       });
-      const local = { readiness, buckets: stores.buckets, join: enrollment.endpoint };
+      const sources = shardSourcesOf(storageParts, objects, this.#resources.directory);
+      const local = { readiness, buckets: stores.buckets, join: enrollment.endpoint, sources };
       await this.#startGateway({ client, identities, ...local });
     }
     await features.afterServing(service.parts);
@@ -441,6 +443,7 @@ export class NodeServices {
     readiness: others,
     buckets,
     join,
+    sources,
   }: GatewayParts): Promise<void> {
     const { config, node } = this.#settings;
     const pressure = this.#resources.load.admission.checkPressure;
@@ -455,7 +458,7 @@ export class NodeServices {
     const access = this.features.started(startAccessLog);
     const hooks = { onAccess: access.add, isLogged: access.isLogged, traffic: this.#traffic.meter, join };
     const served = { config, node, certificate };
-    const plan = { ...served, client, ...identities, readiness, pressure, buckets, ...hooks };
+    const plan = { ...served, client, ...identities, readiness, pressure, buckets, sources, ...hooks };
     await this.#parts.run('gateway', () =>
       this.#resources.endpoint.serve(plan, gatewayOptionsOf(plan, this.#runtime)),
     );

@@ -202,9 +202,9 @@ class NodeBuilder {
     await this.#openPorts();
     await requireKeyOfDisks(this.#directory, keys, this.#settings.encryptionKeyFile);
     const load = await this.#parts.run('admission control', () =>
-      startAdmission(this.#settings.config, this.#runtime),
+      startAdmission(this.#settings, this.#runtime),
     );
-    load.onMemoryRelease(() => endpoint.releaseMemory());
+    load.onMemoryRelease((isNearLimit) => endpoint.releaseMemory(isNearLimit));
     endpoint.reserveMemory = load.admission.reserveDocument;
     const [settings, runtime] = [this.#settings, this.#runtime];
     const probed = { settings, file: this.#layout.file, certificate: this.#certificate };

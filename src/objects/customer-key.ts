@@ -61,6 +61,16 @@ export class ObjectCipher {
     return new ObjectCipher(createHmac('sha256', salt).update(key.bytes).digest());
   }
 
+  /** The cipher whose `export` another thread has sent. */
+  static import(exported: Uint8Array): ObjectCipher {
+    return new ObjectCipher(Buffer.from(exported));
+  }
+
+  /** A copy of its secret, in memory of its own. */
+  export(): Uint8Array {
+    return new Uint8Array(this.#extracted);
+  }
+
   /** Encrypts another cipher, so that only this one can unwrap it. */
   wrap(other: ObjectCipher): string {
     const cipher = createCipheriv(KEY_WRAP, this.#derive('wrap', KEY_BYTES), KEY_WRAP_BEGIN);

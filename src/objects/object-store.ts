@@ -132,6 +132,8 @@ export interface GetRequest extends VersionLocator, DecryptionKeys {
   readonly conditions: Conditions;
   /** Absent for the node's own reads, which take no part of the memory budget. */
   readonly admission?: BodyAdmission | undefined;
+  /** The caller reads the shards itself, so a body that is not empty is a `DeferredRead`. */
+  readonly defersBody?: boolean | undefined;
   /** Set for work that is repeated anyway. It fails without waiting for nodes that are down. */
   readonly isBackground?: true;
   /** For `head`: only the record is needed, so no encryption key is required. */

@@ -1,19 +1,18 @@
 // Starts this node's admission control and the monitoring of resource pressure on its process.
 
 import { Admission } from '../net/admission/admission.ts';
-import { budgetBytesFor, readCacheBytesFor } from '../net/admission/memory-budget.ts';
 import { MemoryRelease } from '../net/admission/memory-release.ts';
 import { LinkLoad } from '../base/core/link-load.ts';
-import type { Config } from '../contracts/config/config.ts';
+import type { Config, NodeConfig } from '../contracts/config/config.ts';
 import { bodyBuffers } from '../base/core/buffer-pool.ts';
-import { invalidConfig } from '../base/core/errors.ts';
 import { SHARD_OPERATIONS_PER_NODE_MAX, TRANSPORT_SOCKETS_MAX } from '../base/core/limits.ts';
 import type { Readiness } from './gateway/node-routes.ts';
+import { threadPlanOf } from './gateway-workers/thread-plan.ts';
 import { nativeCore } from '../base/native/addon.ts';
 import { FragmentCache } from '../objects/read/cache/fragment-cache.ts';
 import { collectGarbage } from '../base/platform/garbage-collection.ts';
 import { PressureWatch } from '../base/platform/pressure.ts';
-import { loopUtilizationMeter, memoryLimitBytes, readProcess } from '../base/platform/process-usage.ts';
+import { loopUtilizationMeter, readProcess } from '../base/platform/process-usage.ts';
 import { supervise } from '../base/platform/task.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 
@@ -27,24 +26,20 @@ export interface RunningAdmission {
   /** Adds the load of this node to what `others` says about its readiness. */
   readiness(others: () => Promise<Readiness>): Promise<Readiness>;
   /** Calls `listener` whenever the main thread collects its garbage, so that other threads can follow. */
-  onMemoryRelease(listener: () => void): void;
+  onMemoryRelease(listener: (isNearLimit: boolean) => void): void;
   stop(): void;
 }
 
 /** Of the streams to one peer. The rest is for reads, repair and probes. */
 const UPLOAD_STREAM_SHARE = 0.6;
-/** A read cache of the default size grows beyond this only if clients repeat their reads. */
-const READ_CACHE_INITIAL_BYTES = 32 * 1024 ** 2;
 
-export function startAdmission(config: Config, { clock, logger, metrics }: Runtime): RunningAdmission {
-  const capacityBytes = readCacheBytesOf(config);
-  const readCache = new FragmentCache({
-    capacityBytes,
-    initialBytes: config.s3.readCacheBytes ?? READ_CACHE_INITIAL_BYTES,
-    metrics,
-    logger: logger.child({ part: 'read cache' }),
-  });
-  const releaseListeners: (() => void)[] = [];
+export function startAdmission(
+  { config, node }: { readonly config: Config; readonly node: NodeConfig },
+  { clock, logger, metrics }: Runtime,
+): RunningAdmission {
+  const { cache, budgetBytes } = threadPlanOf(config, node).main;
+  const readCache = new FragmentCache({ ...cache, metrics, logger: logger.child({ part: 'read cache' }) });
+  const releaseListeners: ((isNearLimit: boolean) => void)[] = [];
   const release = new MemoryRelease({
     reservedBytes: (): number => admission.reservedBytes,
     utilization: loopUtilizationMeter(),
@@ -52,7 +47,7 @@ export function startAdmission(config: Config, { clock, logger, metrics }: Runti
       if (isNearLimit) readCache.clear();
       bodyBuffers.clear();
       supervise(collectGarbage(), logger, 'collecting garbage');
-      for (const listener of releaseListeners) listener();
+      for (const listener of releaseListeners) listener(isNearLimit);
     },
     trim: () => nativeCore?.trimMemory(),
   });
@@ -69,7 +64,7 @@ export function startAdmission(config: Config, { clock, logger, metrics }: Runti
     links,
     clock,
     metrics,
-    budgetBytes: config.s3.transferMemoryBytes ?? budgetBytesFor(memoryLimitBytes() - capacityBytes),
+    budgetBytes,
     uploadsMax: Math.min(SHARD_OPERATIONS_PER_NODE_MAX, socketsMax) * UPLOAD_STREAM_SHARE,
     utilizationMeter: loopUtilizationMeter,
     pressure: watch.reason,
@@ -88,16 +83,6 @@ export function startAdmission(config: Config, { clock, logger, metrics }: Runti
     onMemoryRelease: (listener) => void releaseListeners.push(listener),
     stop: () => watch.stop(),
   };
-}
-
-function readCacheBytesOf({ s3 }: Config): number {
-  const limitBytes = memoryLimitBytes();
-  const bytes = s3.readCacheBytes ?? readCacheBytesFor(limitBytes);
-  if (bytes <= limitBytes / 2) return bytes;
-  const halfMib = Math.floor(limitBytes / 2 / 1024 ** 2);
-  throw invalidConfig(
-    `[s3] read_cache_mib is more than half of this node's memory limit. Set it to ${halfMib} or less.`,
-  );
 }
 
 /** A node that refuses some requests still serves the others, so it stays ready. */

@@ -1,5 +1,6 @@
 // Declares GetObject, HeadObject and GetObjectAttributes.
 
+import { DEGRADED_READ_HEADER } from '../degraded-read.ts';
 import { operation } from '../declaration.ts';
 import {
   KMS_ERRORS,
@@ -151,7 +152,7 @@ export const getObject = operation('GetObject', {
   http: 'GET object',
   action: 's3:GetObject',
   returnsBody: true,
-  replyHeaders: ['X-Spx-Degraded'],
+  replyHeaders: [DEGRADED_READ_HEADER],
   errors: [...VERSION_READ_ERRORS, ...KMS_ERRORS, ...READ_ERRORS],
   request: read,
   reply: { ...objectHead, Body: bodyInMessage },

@@ -13,6 +13,13 @@ import type { PressureGauge } from '../../base/platform/pressure.ts';
 import { admitAnonymousDocument } from '../../s3/service/access/anonymous-documents.ts';
 import { passesGateway } from '../../s3/service/access/operators.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import type { ClusterMembership } from '../../cluster/membership.ts';
+import { onShutdownNotice } from '../../cluster/shutdown-notices.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import type { Bus } from '../../net/bus/connection.ts';
+import type { BlobContext } from '../../objects/object-context.ts';
+import type { ShardSources } from '../../s3/gateway-workers/shard-lender.ts';
+import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import { principalsWith } from './start-service.ts';
 import { CONSOLE_DIRECTORY, type EndpointPlan } from '../../s3/endpoint/s3-endpoint.ts';
 
@@ -27,6 +34,13 @@ export interface GatewayPlan extends EndpointPlan {
   readonly accounts: AccountDirectory;
   /** Absent: this process has no view of the metadata. */
   readonly buckets?: BucketStore | undefined;
+}
+
+interface StorageSources {
+  readonly bus: Bus;
+  readonly metadata: Pick<MetadataPlane, 'members'>;
+  readonly membership: ClusterMembership;
+  readonly disks: Pick<ShardSources, 'store'>;
 }
 
 export function gatewayOptionsOf(plan: GatewayPlan, runtime: Runtime): GatewayOptions {
@@ -65,6 +79,27 @@ export function gatewayOptionsOf(plan: GatewayPlan, runtime: Runtime): GatewayOp
     traffic: plan.traffic,
     join: plan.join,
     tracer: runtime.tracer,
+  };
+}
+
+/** What the workers of a storage node read objects from. */
+export function shardSourcesOf(
+  { bus, metadata, membership, disks }: StorageSources,
+  objects: Pick<BlobContext, 'self' | 'shards' | 'damage'>,
+  { nodeKeyFile }: DataDirectory,
+): ShardSources {
+  const peers: ShardSources['peers'] = () =>
+    metadata.members.list().flatMap(({ id }) => {
+      const location = id === objects.self ? undefined : membership.locate(id);
+      return location === undefined ? [] : { id, ...location };
+    });
+  return {
+    ...objects,
+    store: disks.store,
+    nodeKeyFile,
+    peers,
+    onReturn: membership.onReturn,
+    onShutdownNotice: onShutdownNotice.bind(undefined, bus.control),
   };
 }
 

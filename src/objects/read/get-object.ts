@@ -15,13 +15,15 @@
 //   E2. At most EARLY_READS_MAX GETs of a process read speculatively at once.
 //   E3. Shards that are not used are closed, and an error in opening them is ignored.
 
+import type { OutgoingBody } from '../../base/core/body.ts';
 import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { Versioned } from '../../metadata/records/commits.ts';
 import { evaluateReadConditions, withoutFutureDate } from '../conditions.ts';
 import { isKeyRefusal, unlock, unlockObject } from '../customer-key.ts';
 import { addressOf, findRecord, isLive, readAddressOf } from './find-record.ts';
 import type { CachedReads } from './cache/cached-reads.ts';
-import { openDownload } from './download.ts';
+import { DeferredRead } from './deferred-read.ts';
+import { openDownload, type DownloadPlan } from './download.ts';
 import type { OpenRange } from './open-range.ts';
 import { applyRange, rangeOfPart } from './range-header.ts';
 import { ReadAttempts } from './read-attempts.ts';
@@ -77,12 +79,14 @@ export async function getObject(
 
 /** Opens the shards of the record in the local view while the read barrier is pending. */
 function beginEarly(context: ReadContext, request: GetRequest, running: number): EarlyRead | undefined {
+  if (request.defersBody === true) return undefined;
   if (running > EARLY_READS_MAX || request.leased !== undefined || isSnapshotBucket(request.bucket))
     return undefined;
   const guess = context.metadata.objects.peek(addressOf(request));
   if (guess === undefined || !isAskedFor(request, guess.record)) return undefined;
   const verdict = judge(context, request, guess);
-  return verdict.kind === 'found' ? new EarlyRead(guess, open(context, request, verdict)) : undefined;
+  if (verdict.kind !== 'found') return undefined;
+  return new EarlyRead(guess, openDownload(context, planOf(context, request, verdict)));
 }
 
 function isAskedFor({ versionId }: GetRequest, record: ObjectRecord): boolean {
@@ -99,32 +103,40 @@ function readFound(
   if (verdict.kind !== 'found') return verdict;
   return whenResolved(unlockObject(context.kmsSecrets, verdict.record, request), (cipher) => {
     if (isKeyRefusal(cipher)) return cipher;
-    const openNow = (): MaybePromise<OpenRange> => open(context, request, verdict);
-    return whenResolved(early?.take(found, openNow) ?? openNow(), (opened): GetOutcome | { kind: 'gone' } => {
-      if (opened.kind === 'gone') return opened;
-      const { record, revision, range } = verdict;
-      const [body, { degradedShards }] = [opened.read(cipher), opened];
-      return range === undefined
-        ? { kind: 'found', record, revision, body, degradedShards }
-        : { kind: 'found', record, revision, range, body, degradedShards };
-    });
+    const plan = planOf(context, request, verdict);
+    if (request.defersBody === true && plan.range.start < plan.range.end)
+      return withBody(verdict, new DeferredRead(context, plan, request.bucket.account, cipher), 0);
+    const openNow = (): MaybePromise<OpenRange> => openDownload(context, plan);
+    return whenResolved(early?.take(found, openNow) ?? openNow(), (opened): GetOutcome | { kind: 'gone' } =>
+      opened.kind === 'gone' ? opened : withBody(verdict, opened.read(cipher), opened.degradedShards),
+    );
   });
 }
 
-function open(context: ReadContext, request: GetRequest, found: FoundObject): MaybePromise<OpenRange> {
+function withBody(
+  { record, revision, range }: FoundObject,
+  body: OutgoingBody,
+  degradedShards: number,
+): GetOutcome {
+  return range === undefined
+    ? { kind: 'found', record, revision, body, degradedShards }
+    : { kind: 'found', record, revision, range, body, degradedShards };
+}
+
+function planOf(context: ReadContext, request: GetRequest, found: FoundObject): DownloadPlan {
   const { record, range = { start: 0, end: record.size } } = found;
+  const { account } = request.bucket;
   const followed = new FollowedBlobs(context, readAddressOf(request), found);
-  const isReplaced = (): boolean => followed.isReplaced();
   // The node's own reads have no admission. They must see what the shards hold.
   const reads = request.admission && context.cachedReads;
-  return openDownload(context, {
+  return {
     blobs: record.blobs,
     range,
     admission: request.admission,
-    cache: reads && { reads, account: request.bucket.account },
+    cache: reads && { reads, account },
     followed,
-    isReplaced,
-  });
+    isReplaced: () => followed.isReplaced(),
+  };
 }
 
 /** A KMS key is needed only to read the data. */

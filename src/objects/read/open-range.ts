@@ -189,6 +189,13 @@ function partsOf(blobs: readonly BlobRecord[], range: ByteRange): BlobPart[] {
   return parts;
 }
 
+/** The blobs that a range touches, and the same range within them. It must not be empty. */
+export function narrowed(blobs: readonly BlobRecord[], range: ByteRange): Omit<WantedRange, 'followed'> {
+  const parts = partsOf(blobs, range);
+  const start = parts[0]?.range.start ?? 0;
+  return { blobs: parts.map(({ blob }) => blob), range: { start, end: start + range.end - range.start } };
+}
+
 function openPart<Outcome>(
   open: BlobSource<Outcome>,
   { blob, index, range }: BlobPart,

@@ -145,7 +145,7 @@ export class S3Endpoint {
       readiness: async () => this.#readinessWhileHeld() ?? this.#probe(plan),
     };
     this.#handler = new RequestHandler(own);
-    this.#workers?.connect({ ...own, isLogged: plan.isLogged });
+    this.#workers?.connect({ ...own, isLogged: plan.isLogged, sources: plan.sources });
     if (isFirst && this.#workers !== undefined) {
       const address = {
         host: main.plan.address,
@@ -162,7 +162,11 @@ export class S3Endpoint {
       this.#release = this.#notReady = undefined;
       this.#updateFailover();
     }
-    return { stop: () => this.#hold() };
+    const stop = (): void => {
+      this.#hold();
+      this.#workers?.disconnect();
+    };
+    return { stop };
   }
 
   /**
@@ -186,8 +190,8 @@ export class S3Endpoint {
     await Promise.all([workersClosed, balancerClosed]);
   }
 
-  releaseMemory(): void {
-    this.#workers?.releaseMemory();
+  releaseMemory(isNearLimit: boolean): void {
+    this.#workers?.releaseMemory(isNearLimit);
   }
 
   /**

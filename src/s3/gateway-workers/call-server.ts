@@ -2,19 +2,20 @@
 // limits, admission and authorization therefore apply to all threads together.
 
 import type { CallOptions } from '../../net/client/call.ts';
-import { CELL_BYTES } from '../../base/core/limits.ts';
+import { present } from '../../base/core/assert.ts';
+import type { DirectOptions } from '../../net/bus/rpc/direct-call.ts';
+import { DeferredRead } from '../../objects/read/deferred-read.ts';
 import { parameterOf } from '../gateway/access-record.ts';
 import type { RequestContext, S3Client } from '../gateway/s3-client.ts';
 import type { Release } from '../gateway/document-memory.ts';
 import type { Channel } from './channel.ts';
-import { OfferedDownloads, readWhole } from './downloads.ts';
-import type { Call, CallAnswer, WorkerMethods } from './protocol.ts';
+import { OfferedDownloads } from './downloads.ts';
+import type { Call, CallAnswer, RelayedBody, WorkerMethods } from './protocol.ts';
 import { offeredBody } from './uploads.ts';
 
-/** A body this short needs no memory reservation, and is sent together with the answer. */
-const WHOLE_BODY_BYTES_MAX = CELL_BYTES;
 /** A request whose next call comes after more than this many other requests counts twice for a rate limit. */
 const RECENT_CONTEXTS = 256;
+const NO_BODY: RelayedBody = { bytes: undefined, download: undefined };
 
 export interface CallTarget {
   readonly client: S3Client;
@@ -22,14 +23,19 @@ export interface CallTarget {
   readonly isLogged: (bucket: string) => boolean;
 }
 
-type MutableOptions = { -readonly [Name in keyof CallOptions]: CallOptions[Name] };
+/** The client passes its options on to a direct call. */
+type Options = CallOptions & DirectOptions;
+type MutableOptions = { -readonly [Name in keyof Options]: Options[Name] };
 
 export class CallServer {
   readonly downloads = new OfferedDownloads();
   readonly #worker: Channel<WorkerMethods>;
   readonly #signals = new Map<number, AbortController>();
   readonly #reservations = new Map<number, Release | undefined>();
+  readonly #reads = new Map<number, DeferredRead>();
   #lastReservation = 0;
+  #lastRead = 0;
+  #isClosed = false;
   readonly #contexts = new Array<{ id: number; context: RequestContext } | undefined>(RECENT_CONTEXTS);
 
   constructor(worker: Channel<WorkerMethods>) {
@@ -39,15 +45,37 @@ export class CallServer {
   async call(target: CallTarget, call: Call): Promise<CallAnswer> {
     const { operation, parameters } = call;
     const { result, headers, body } = await target.client.call(operation, parameters, this.#optionsOf(call));
-    const isWhole = body !== undefined && body.lengthBytes <= WHOLE_BODY_BYTES_MAX;
-    return {
-      result,
-      headers,
-      // A copy also appears in the log of its source.
-      isLogged: 'CopySource' in parameters || target.isLogged(parameterOf(call, 'Bucket')),
-      bytes: isWhole ? await readWhole(body) : undefined,
-      download: body === undefined || isWhole ? undefined : this.downloads.offer(body),
-    };
+    // A copy also appears in the log of its source.
+    const isLogged = 'CopySource' in parameters || target.isLogged(parameterOf(call, 'Bucket'));
+    if (body instanceof DeferredRead) {
+      const read = { order: body.order, id: body.isLong ? this.#keepRead(body) : undefined };
+      return { result, headers, isLogged, read, bytes: body.cipher?.export(), download: undefined };
+    }
+    const { bytes, download } = body === undefined ? NO_BODY : await this.downloads.relay(body);
+    return { result, headers, isLogged, read: undefined, bytes, download };
+  }
+
+  /** A read that has ended counts as replaced, so that its worker keeps the shards that it has open. */
+  reviewRead(id: number): boolean {
+    return this.#reads.get(id)?.review() ?? true;
+  }
+
+  async resumeRead(id: number, offset: number): Promise<RelayedBody> {
+    const read = present(this.#reads.get(id), 'the read that a worker resumes');
+    this.#reads.delete(id);
+    return this.downloads.relay(await read.resume(offset));
+  }
+
+  endRead(id: number): void {
+    this.#reads.get(id)?.release();
+    this.#reads.delete(id);
+  }
+
+  #keepRead(read: DeferredRead): number {
+    const id = (this.#lastRead += 1);
+    this.#reads.set(id, read);
+    if (this.#isClosed) this.endRead(id);
+    return id;
   }
 
   abort(signalId: number): void {
@@ -71,12 +99,14 @@ export class CallServer {
   close(): void {
     for (const id of this.#signals.keys()) this.abort(id);
     for (const id of this.#reservations.keys()) this.endReservation(id);
+    for (const id of this.#reads.keys()) this.endRead(id);
+    this.#isClosed = true;
     this.downloads.close();
   }
 
-  #optionsOf(call: Call): CallOptions {
-    const { signalId, node, upload } = call;
-    const options: MutableOptions = { context: this.#contextOf(call) };
+  #optionsOf(call: Call): Options {
+    const { signalId, node, upload, defersBody } = call;
+    const options: MutableOptions = { context: this.#contextOf(call), defersBody };
     if (signalId !== undefined) options.signal = this.#signalOf(signalId);
     if (node !== undefined) options.node = node;
     if (upload !== undefined) options.body = offeredBody(upload, this.#worker);

@@ -1,20 +1,24 @@
-// Passes reply bodies from the main thread to a worker.
+// Passes the bodies that a worker cannot read itself from the main thread to that worker.
 //
 // The worker asks for each portion when its client has room, and the body chooses the length. So the memory
 // budget and the handling of slow clients work as they do on one thread.
 //
 // Invariant: every body is released, also when its worker ends.
 
-import { BorrowedBufferBody, releasing, type OutgoingBody } from '../../base/core/body.ts';
+import { present } from '../../base/core/assert.ts';
+import { BorrowedBufferBody, BufferBody, releasing, type OutgoingBody } from '../../base/core/body.ts';
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { CELL_BYTES } from '../../base/core/limits.ts';
 import { settled } from '../../base/platform/task.ts';
+import type { WindowedBody } from '../../objects/read/open-range.ts';
 import { movableBytes, type Channel } from './channel.ts';
 import { borrowPortion } from './portions.ts';
-import type { DownloadOffer, DownloadPortion, MainMethods } from './protocol.ts';
+import type { DownloadOffer, DownloadPortion, MainMethods, RelayedBody } from './protocol.ts';
 
 const WINDOW_BYTES = 512 * 1024;
+/** A body this short needs no memory reservation, and is sent together with the answer. */
+const WHOLE_BODY_BYTES_MAX = CELL_BYTES;
 
 /** On the main thread: a body that is read in portions. */
 class Download {
@@ -72,18 +76,19 @@ class Download {
   }
 }
 
-/** Reads a short body into memory that can move to a worker. */
-export function readWhole(body: OutgoingBody): Promise<Uint8Array> {
-  return new Download(body).readAll();
-}
-
 /** On the main thread: the bodies that one worker may read. */
 export class OfferedDownloads {
   readonly #open = new Map<number, Download>();
   #lastId = 0;
   #isClosed = false;
 
-  offer(body: OutgoingBody): DownloadOffer {
+  async relay(body: OutgoingBody): Promise<RelayedBody> {
+    return body.lengthBytes <= WHOLE_BODY_BYTES_MAX
+      ? { bytes: await new Download(body).readAll(), download: undefined }
+      : { bytes: undefined, download: this.#offer(body) };
+  }
+
+  #offer(body: OutgoingBody): DownloadOffer {
     const id = (this.#lastId += 1);
     this.#open.set(id, new Download(body));
     if (this.#isClosed) this.release(id);
@@ -107,11 +112,14 @@ export class OfferedDownloads {
   }
 }
 
-/** In a worker: the body that the main thread has offered. */
-export function offeredDownload(
-  { id, lengthBytes }: DownloadOffer,
-  main: Channel<MainMethods>,
-): OutgoingBody {
+/** In a worker: the body that the main thread has sent or offered. */
+export function relayedBody({ bytes, download }: RelayedBody, main: Channel<MainMethods>): WindowedBody {
+  return download === undefined
+    ? new BufferBody(present(bytes, 'a short body'))
+    : offeredDownload(download, main);
+}
+
+function offeredDownload({ id, lengthBytes }: DownloadOffer, main: Channel<MainMethods>): WindowedBody {
   let isRetained = false;
   let windowBytes = CELL_BYTES;
   const release = (): void => {

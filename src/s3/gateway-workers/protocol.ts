@@ -3,7 +3,7 @@
 
 import type { Credential, CredentialEntry } from '../../auth/credentials.ts';
 import type { OperationName } from '../../contracts/operations.ts';
-import type { DigestAlgorithm, DigestClaim, SenderSpeed } from '../../base/core/body.ts';
+import type { ByteRange, DigestAlgorithm, DigestClaim, SenderSpeed } from '../../base/core/body.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { AccessRecord } from '../gateway/access-record.ts';
 import type { GatewayOptions } from '../gateway/gateway.ts';
@@ -12,6 +12,13 @@ import type { RequestContext } from '../gateway/s3-client.ts';
 import type { Traffic } from '../gateway/traffic-meter.ts';
 import type { LogLevel } from '../../base/platform/log.ts';
 import type { PressureKind } from '../../base/platform/pressure.ts';
+import type { ShardOnDisks, ShardKey } from '../../base/core/shard-key.ts';
+import type { BlobRecord } from '../../contracts/records.ts';
+import type { TransportOptions } from '../../net/transport/create-transport.ts';
+import type { ReadOrder } from '../../objects/read/deferred-read.ts';
+import type { LentShard } from '../../storage/borrowed-shards.ts';
+import type { NodeLocation } from '../../storage/shards/client/node-connection.ts';
+import type { ThreadMemory } from './thread-plan.ts';
 import type { Series } from './relayed-metrics.ts';
 
 /** The options of the gateway that are not plain data. A worker has its own implementation of each. */
@@ -38,6 +45,13 @@ export const LIVE_OPTIONS = [
 
 export type PlainOptions = Omit<GatewayOptions, (typeof LIVE_OPTIONS)[number]>;
 
+export interface ReadSettings {
+  readonly memory: ThreadMemory;
+  readonly workers: number;
+  readonly transport: TransportOptions['kind'];
+  readonly nodeKeyFile: string;
+}
+
 /** The settings that never change until the node restarts. */
 export interface ProcessSettings {
   readonly node: NodeId;
@@ -47,6 +61,8 @@ export interface ProcessSettings {
   readonly sessionKey: Uint8Array;
   readonly consoleDirectory: string;
   readonly clusterCa: string | undefined;
+  /** Undefined if workers read no shards. */
+  readonly reading: ReadSettings | undefined;
 }
 
 /** The `workerData` of a worker. */
@@ -74,6 +90,18 @@ export interface ListenAddress {
 export interface NodeState {
   readonly pressure: PressureKind | undefined;
   readonly nodeHosts: readonly string[];
+  /** The other storage nodes. */
+  readonly peers: readonly Peer[];
+}
+
+export interface Peer extends NodeLocation {
+  readonly id: NodeId;
+}
+
+/** A node has started, or announces its shutdown. */
+export interface PeerEvent {
+  readonly node: NodeId;
+  readonly kind: 'return' | 'shutdown';
 }
 
 /** The digest is in base64. */
@@ -121,16 +149,31 @@ export interface Call {
   readonly signalId: number | undefined;
   readonly node: NodeId | undefined;
   readonly upload: UploadOffer | undefined;
+  /** The worker can read the body of the reply from the shards. */
+  readonly defersBody: boolean;
 }
 
-export interface CallAnswer {
+/** A body that the main thread reads. */
+export interface RelayedBody {
+  /** A short body. */
+  readonly bytes: Uint8Array | undefined;
+  readonly download: DownloadOffer | undefined;
+}
+
+/** A body that the worker reads. */
+export interface ReadOffer {
+  readonly order: ReadOrder;
+  /** That of a long body, which the worker must end with `endRead` or `resumeRead`. */
+  readonly id: number | undefined;
+}
+
+export interface CallAnswer extends RelayedBody {
   readonly result: Readonly<Record<string, unknown>>;
   readonly headers: Readonly<Record<string, string>>;
   /** False if no access log wants the request that made this call. */
   readonly isLogged: boolean;
-  /** A short body. */
-  readonly bytes: Uint8Array | undefined;
-  readonly download: DownloadOffer | undefined;
+  /** If it is present, `bytes` is the exported cipher of an object that has one. */
+  readonly read: ReadOffer | undefined;
 }
 
 export interface JoinCall {
@@ -164,6 +207,19 @@ export interface MainMethods extends PoolMethods {
   abort(signalId: number): void;
   readDownload(id: number): Promise<DownloadPortion>;
   releaseDownload(id: number): void;
+  /** These three are the methods of a `DeferredRead`. */
+  reviewRead(id: number): boolean;
+  resumeRead(rest: { id: number; offset: number }): Promise<RelayedBody>;
+  endRead(id: number): void;
+  lendShard(key: ShardKey): LentShard | undefined;
+  takeShardBack(loan: { id: number; latencyMs: number }): void;
+  /** Resolves with undefined if the shard is absent. */
+  getShard(part: {
+    node: NodeId;
+    key: ShardOnDisks;
+    range: ByteRange;
+  }): Promise<(RelayedBody & { shardBytes: number }) | undefined>;
+  reportDamage(shard: { blob: BlobRecord; index: number }): void;
   findKey(key: {
     id: string;
     sessionToken: string | undefined;
@@ -190,8 +246,9 @@ export interface WorkerMethods extends PoolMethods {
   setState(state: NodeState): void;
   setHeld(isHeld: boolean): void;
   setFailover(isOn: boolean): void;
-  /** Empties the buffer pool of the thread, and starts a garbage collection. */
-  releaseMemory(none: undefined): void;
+  /** Empties the buffer pool of the thread, and starts a garbage collection. Near the limit the cache goes too. */
+  releaseMemory(isNearLimit: boolean): void;
+  notePeer(event: PeerEvent): void;
   /** Resolves with whether the running requests ended within the limit. */
   drain(limitMs: number): Promise<boolean>;
   readUpload(read: UploadRead): Promise<UploadPortion>;

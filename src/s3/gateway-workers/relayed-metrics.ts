@@ -1,13 +1,17 @@
 // Collects the metrics of a worker and adds them to those of the node, so that a scrape shows one gateway.
 
 import { assert } from '../../base/core/assert.ts';
-import type {
-  CounterMetric,
-  GaugeMetric,
-  HistogramMetric,
-  Labels,
-  Metrics,
+import {
+  noMetrics,
+  type CounterMetric,
+  type GaugeMetric,
+  type HistogramMetric,
+  type Labels,
+  type Metrics,
 } from '../../base/platform/metrics.ts';
+
+/** A sum over the threads would mean nothing, so these show the value of the main thread. */
+const MAIN_THREAD_GAUGES = ['predastore_shard_node_up', 'predastore_admission_tenant_limit'];
 
 type Declaration = {
   readonly name: string;
@@ -43,6 +47,7 @@ export class CollectedMetrics implements Metrics {
   }
 
   gauge(name: string, help: string, labelNames: readonly string[] = []): GaugeMetric {
+    if (MAIN_THREAD_GAUGES.includes(name)) return noMetrics.gauge(name, help);
     const metric = { kind: 'gauge', name, help, labelNames } as const;
     return { set: (value, labels) => void (this.#valuesOf(metric, labels)[0] = value), clear: neverCleared };
   }

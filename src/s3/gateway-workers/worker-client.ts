@@ -1,27 +1,34 @@
 // The client through which the gateway of a worker reaches the store. It passes each call to the client of
-// the main thread (call-server.ts).
+// the main thread (call-server.ts), and reads the body of a GET itself (worker-reads.ts).
 
 import type { CallOptions, CallReply } from '../../net/client/call.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
-import { once } from '../../base/core/body.ts';
+import { DEGRADED_READ_HEADER } from '../../contracts/degraded-read.ts';
+import type { OutgoingBody } from '../../base/core/body.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { AccessRecord } from '../gateway/access-record.ts';
 import type { S3Client } from '../gateway/s3-client.ts';
 import type { Channel } from './channel.ts';
-import { offeredDownload } from './downloads.ts';
+import { relayedBody } from './downloads.ts';
 import type { CallAnswer, MainMethods, UploadOffer } from './protocol.ts';
 import type { OfferedUploads } from './uploads.ts';
+import type { WorkerReads } from './worker-reads.ts';
+
+type Ask = (defersBody: boolean, upload?: UploadOffer) => Promise<CallAnswer>;
 
 export class WorkerClient implements S3Client {
   readonly #main: Channel<MainMethods>;
   readonly #uploads: OfferedUploads;
+  /** Undefined if this worker reads no shards. */
+  readonly #reads: WorkerReads | undefined;
   readonly #ids = new WeakMap<object, number>();
   readonly #unlogged = new WeakSet<object>();
   #lastId = 0;
 
-  constructor(main: Channel<MainMethods>, uploads: OfferedUploads) {
+  constructor(main: Channel<MainMethods>, uploads: OfferedUploads, reads: WorkerReads | undefined) {
     this.#main = main;
     this.#uploads = uploads;
+    this.#reads = reads;
   }
 
   async call(operation: string, parameters: object, options: CallOptions): Promise<CallReply> {
@@ -30,11 +37,41 @@ export class WorkerClient implements S3Client {
       if (signal?.aborted === true) throw new PredastoreError('cancelled', 'the caller gave up');
       const contextId = this.#ids.get(context) ?? this.#newId(context);
       const signalId = signal && (this.#ids.get(signal) ?? this.#follow(signal));
-      const ask = (upload?: UploadOffer): Promise<CallAnswer> =>
-        this.#main.ask('call', { operation, parameters, context, contextId, signalId, node, upload });
-      return this.#replyOf(await (body === undefined ? ask() : this.#uploads.offer(body, ask)));
+      const ask: Ask = (defersBody, upload) =>
+        this.#main.ask('call', {
+          operation,
+          parameters,
+          context,
+          contextId,
+          signalId,
+          node,
+          upload,
+          defersBody,
+        });
+      if (operation === 'GetObject' && this.#reads !== undefined)
+        return await this.#get(this.#reads, ask, options);
+      const asking =
+        body === undefined ? ask(false) : this.#uploads.offer(body, (upload) => ask(false, upload));
+      return this.#relayedReply(await asking);
     } catch (error) {
       throw s3ErrorOf(error);
+    }
+  }
+
+  async #get(reads: WorkerReads, ask: Ask, { context, signal }: CallOptions): Promise<CallReply> {
+    const admitting = reads.admission.admit(context.accountId, signal, true);
+    const admitted = admitting instanceof Promise ? await admitting : admitting;
+    try {
+      const answer = await ask(true);
+      if (answer.read === undefined) return this.#relayedReply(answer);
+      const found = await reads.open(answer.read, answer.bytes, admitted);
+      if (found === undefined) return this.#relayedReply(await ask(false));
+      const { body, degradedShards } = found;
+      if (degradedShards === 0) return this.#replyOf(answer, body);
+      const headers = { ...answer.headers, [DEGRADED_READ_HEADER.toLowerCase()]: String(degradedShards) };
+      return this.#replyOf({ ...answer, headers }, body);
+    } finally {
+      admitted.end();
     }
   }
 
@@ -49,11 +86,12 @@ export class WorkerClient implements S3Client {
     this.#main.tell('logAccess', record);
   };
 
-  #replyOf({ result, headers, isLogged, bytes, download }: CallAnswer): CallReply {
-    const body =
-      bytes === undefined
-        ? download && offeredDownload(download, this.#main)
-        : { lengthBytes: bytes.length, bytes: once(bytes) };
+  #relayedReply(answer: CallAnswer): CallReply {
+    const hasBody = (answer.bytes ?? answer.download) !== undefined;
+    return this.#replyOf(answer, hasBody ? relayedBody(answer, this.#main) : undefined);
+  }
+
+  #replyOf({ result, headers, isLogged }: CallAnswer, body: OutgoingBody | undefined): CallReply {
     const reply = body === undefined ? { result, headers } : { result, headers, body };
     if (!isLogged) this.#unlogged.add(reply);
     return reply;

@@ -28,6 +28,7 @@ import type {
   ListenAddress,
   MainMethods,
   NodeState,
+  PeerEvent,
   UploadPortion,
   UploadRead,
   WorkerMethods,
@@ -37,6 +38,8 @@ import { relayedJoin } from './relayed-join.ts';
 import { CollectedMetrics } from './relayed-metrics.ts';
 import { OfferedUploads } from './uploads.ts';
 import { WorkerClient } from './worker-client.ts';
+import { WorkerReads } from './worker-reads.ts';
+import { loadNodeKey } from '../../net/transport/node-key.ts';
 import { isS3Error } from '../../contracts/s3-errors.ts';
 
 const REPORT_DELAY_MS = 250;
@@ -54,7 +57,8 @@ export class WorkerGateway implements WorkerMethods {
   readonly #metrics: CollectedMetrics;
   readonly #uploads: OfferedUploads;
   readonly #traffic = new TrafficMeter();
-  #state: NodeState = { pressure: undefined, nodeHosts: [] };
+  #state: NodeState = { pressure: undefined, nodeHosts: [], peers: [] };
+  #reads: WorkerReads | undefined;
   #certificate = '';
   #listener: Promise<Listener> | undefined;
   #tracing: Tracing | undefined;
@@ -92,6 +96,11 @@ export class WorkerGateway implements WorkerMethods {
 
   setState(state: NodeState): void {
     this.#state = state;
+    this.#reads?.shards.setPeers(state.peers);
+  }
+
+  notePeer(event: PeerEvent): void {
+    this.#reads?.shards.notePeer(event);
   }
 
   setHeld(isHeld: boolean): void {
@@ -104,7 +113,8 @@ export class WorkerGateway implements WorkerMethods {
     this.#gate.setFailover(isOn);
   }
 
-  releaseMemory(): void {
+  releaseMemory(isNearLimit: boolean): void {
+    if (isNearLimit) this.#reads?.cache.clear();
     bodyBuffers.clear();
     supervise(collectGarbage(), this.#runtime.logger, 'collecting garbage');
   }
@@ -140,6 +150,7 @@ export class WorkerGateway implements WorkerMethods {
     await (await this.#listener)?.close(drainMs);
     // Requests whose connections were cut still write their access records.
     await this.#gate.drain(REPORT_DELAY_MS);
+    await this.#reads?.shards.close();
     this.reportNow();
     if (this.#tracing !== undefined) await settledWithin(clock, LAST_TRACES_MS, this.#tracing.stop());
   }
@@ -149,8 +160,14 @@ export class WorkerGateway implements WorkerMethods {
   }
 
   async #open(address: ListenAddress, tls: Certificate): Promise<Listener> {
-    const { isTracing, node } = this.#settings;
+    const { isTracing, node, worker, reading } = this.#settings;
     if (isTracing) this.#tracing = await startTracing(this.#environment, node, this.#runtime.logger);
+    if (reading !== undefined) {
+      const nodeKey = await loadNodeKey(reading.nodeKeyFile);
+      const own = { main: this.#main, metrics: this.#metrics, tracer: this.#tracing?.tracer };
+      this.#reads = new WorkerReads({ ...this.#runtime, ...reading, ...own, node, worker, nodeKey });
+      this.#reads.shards.setPeers(this.#state.peers);
+    }
     return createGateway(this.#options(), this.#gate).listen({
       ...address,
       tls,
@@ -169,7 +186,7 @@ export class WorkerGateway implements WorkerMethods {
     const { region, publicEndpoint } = options;
     const { random } = this.#runtime;
     const main = this.#main;
-    const client = new WorkerClient(main, this.#uploads);
+    const client = new WorkerClient(main, this.#uploads, this.#reads);
     const configured = new ConfiguredCredentials(configuredKeys);
     const sessions = new SessionTokens(this.#settings.sessionKey, this.#runtime.clock);
     return {

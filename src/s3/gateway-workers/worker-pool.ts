@@ -3,20 +3,13 @@
 // The main thread keeps the listening socket, and its native TLS front passes each new connection to a
 // worker. While no worker is running, the gateway of the main thread serves new connections.
 //
-// The main thread limits a node with many cores. One worker lowers its CPU time to 32 % for a cached GET of 4
-// KiB, and to 72 to 87 % for PUTs and large GETs (`s3-table.js`, one node, medians of five rounds). Except
-// for cached GETs, the total CPU time grows by 19 to 27 %. The node does not watch a worker's event loop or
-// heap for overload.
-//
-// Three alternatives were not built. Gateway-only processes would lose the direct calls, and would each have
-// their own `[ratelimit]`. Parsing HTTP and hashing signatures in Rust could save at most 75 µs, with a
-// second implementation. Workers that read the view themselves have a higher limit, but each needs its own
-// shard connections, cache and read leases.
+// docs/internals/gateway-workers.md describes what each thread does.
 
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { present } from '../../base/core/assert.ts';
 import { PredastoreError, wrapError } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
 import type { GatewayOptions } from '../gateway/gateway.ts';
 import type { GateFollower, RequestGate } from '../gateway/request-gate.ts';
 import { settledWithin, within, type Timer } from '../../base/platform/clock.ts';
@@ -29,6 +22,7 @@ import {
   type Certificate,
   type ListenAddress,
   type NodeState,
+  type PeerEvent,
   type PlainOptions,
   type ProcessSettings,
 } from './protocol.ts';
@@ -56,6 +50,9 @@ export class WorkerPool implements GateFollower {
   #components: Components | undefined;
   #certificate: Certificate | undefined;
   #stateTimer: Timer | undefined;
+  /** The state that the workers have, as JSON. */
+  #published = '';
+  #subscriptions: (() => void)[] = [];
   #isClosed = false;
 
   constructor(plan: PoolPlan) {
@@ -71,7 +68,23 @@ export class WorkerPool implements GateFollower {
 
   /** Serves the workers with these components. */
   connect(components: Components): void {
+    const { sources } = components;
     this.#components = components;
+    const notify = (kind: PeerEvent['kind']) => (node: NodeId) => {
+      // A node that returns may have another address.
+      this.#publishState();
+      for (const { channel } of this.#threads) channel.tell('notePeer', { node, kind });
+    };
+    if (sources !== undefined)
+      this.#subscriptions = [
+        sources.onReturn(notify('return')),
+        sources.onShutdownNotice(notify('shutdown')),
+      ];
+  }
+
+  /** Call it before the components stop. They still answer health checks afterwards. */
+  disconnect(): void {
+    for (const unsubscribe of this.#subscriptions.splice(0)) unsubscribe();
   }
 
   /** Sets the certificate for new connections. Call it before `start`, and after each renewal. */
@@ -84,7 +97,7 @@ export class WorkerPool implements GateFollower {
   /** Resolves when all workers are serving. The main thread must already listen at the address. */
   async start(address: ListenAddress): Promise<void> {
     this.#plan.gate.follower = this;
-    this.#publishState('');
+    this.#publishState();
     await Promise.all(Array.from({ length: this.#plan.count }, (_, at) => this.#run(at + 1, address)));
   }
 
@@ -105,8 +118,8 @@ export class WorkerPool implements GateFollower {
   }
 
   /** Each worker has its own heap and buffer pool, and V8 starts no collection in a quiet thread. */
-  releaseMemory(): void {
-    for (const { channel } of this.#serving) channel.tell('releaseMemory', undefined);
+  releaseMemory(isNearLimit: boolean): void {
+    for (const { channel } of this.#serving) channel.tell('releaseMemory', isNearLimit);
   }
 
   async drain(limitMs: number): Promise<boolean> {
@@ -123,6 +136,7 @@ export class WorkerPool implements GateFollower {
     this.#isClosed = true;
     this.#stateTimer?.cancel();
     this.#endReports?.();
+    this.disconnect();
     gate.follower = undefined;
     await Promise.all(
       [...this.#threads].map(async (thread) => {
@@ -153,7 +167,7 @@ export class WorkerPool implements GateFollower {
 
   #spawn(worker: number): WorkerThread {
     const components = (): Components => present(this.#components, 'the components of the gateway');
-    const { isLogged: _, ...options } = components();
+    const { isLogged: _isLogged, sources: _sources, ...options } = components();
     const settings = {
       ...this.#plan.settings,
       worker,
@@ -182,15 +196,18 @@ export class WorkerPool implements GateFollower {
   }
 
   #state(): NodeState {
-    return { pressure: this.#components?.pressure?.(), nodeHosts: this.#components?.nodeHosts?.() ?? [] };
+    const { pressure, nodeHosts, sources } = this.#components ?? {};
+    return { pressure: pressure?.(), nodeHosts: nodeHosts?.() ?? [], peers: sources?.peers() ?? [] };
   }
 
   /** Tells the workers whenever the state differs from the one that they have. */
-  #publishState(published: string): void {
+  #publishState(): void {
     const state = this.#state();
     const text = JSON.stringify(state);
-    if (text !== published) for (const { channel } of this.#threads) channel.tell('setState', state);
-    this.#stateTimer = this.#plan.clock.after(STATE_INTERVAL_MS, () => this.#publishState(text));
+    if (text !== this.#published) for (const { channel } of this.#threads) channel.tell('setState', state);
+    this.#published = text;
+    this.#stateTimer?.cancel();
+    this.#stateTimer = this.#plan.clock.after(STATE_INTERVAL_MS, () => this.#publishState());
   }
 
   /** A scrape includes every request that a worker has finished before it. */

@@ -2,6 +2,7 @@
 // it held when it ends.
 
 import { Worker } from 'node:worker_threads';
+import { present } from '../../base/core/assert.ts';
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { lagFree, type Clock, type Timer } from '../../base/platform/clock.ts';
@@ -12,6 +13,7 @@ import { CallServer, type CallTarget } from './call-server.ts';
 import { Channel } from './channel.ts';
 import type { MainMethods, WorkerMethods, WorkerSettings } from './protocol.ts';
 import { answerJoin } from './relayed-join.ts';
+import { ShardLender, type ShardSources } from './shard-lender.ts';
 import type { ThreadMetrics } from './relayed-metrics.ts';
 
 const PING_MS = 2_000;
@@ -19,7 +21,7 @@ const PING_MS = 2_000;
 const MISSED_PINGS_MAX = 5;
 
 /** The components that serve the workers. They are replaced when the node restarts them. */
-export type Components = GatewayOptions & CallTarget;
+export type Components = GatewayOptions & CallTarget & { readonly sources: ShardSources | undefined };
 
 export class WorkerThread {
   readonly channel: Channel<WorkerMethods>;
@@ -34,7 +36,9 @@ export class WorkerThread {
     this.#thread = thread;
     this.channel = new Channel(thread);
     const calls = new CallServer(this.channel);
-    thread.on('message', this.channel.serve(this.#methods(components, calls, metrics)));
+    const sources = (): ShardSources => present(components().sources, 'the shards of the node');
+    const lender = new ShardLender(sources, calls.downloads);
+    thread.on('message', this.channel.serve(this.#methods(components, calls, lender, metrics)));
     this.ended = new Promise((resolve) => {
       thread.on('error', (error) => (this.#failure ??= error));
       thread.once('exit', () => {
@@ -42,6 +46,7 @@ export class WorkerThread {
         this.#pingTimer?.cancel();
         this.channel.close();
         calls.close();
+        lender.close();
         metrics.clearGauges();
       });
     });
@@ -69,12 +74,24 @@ export class WorkerThread {
     await this.#thread.terminate();
   }
 
-  #methods(components: () => Components, calls: CallServer, metrics: ThreadMetrics): MainMethods {
+  #methods(
+    components: () => Components,
+    calls: CallServer,
+    lender: ShardLender,
+    metrics: ThreadMetrics,
+  ): MainMethods {
     return {
       call: (call) => calls.call(components(), call),
       abort: (id) => calls.abort(id),
       readDownload: (id) => calls.downloads.read(id),
       releaseDownload: (id) => calls.downloads.release(id),
+      reviewRead: (id) => calls.reviewRead(id),
+      resumeRead: ({ id, offset }) => calls.resumeRead(id, offset),
+      endRead: (id) => calls.endRead(id),
+      lendShard: (key) => lender.lend(key),
+      takeShardBack: ({ id, latencyMs }) => lender.takeBack(id, latencyMs),
+      getShard: lender.get,
+      reportDamage: ({ blob, index }) => components().sources?.damage?.report(blob, index),
       refill: ({ bytes }) => bodyBuffers.refill(bytes),
       findKey: async ({ id, sessionToken, heldMs }) =>
         components().credentials.find(id, sessionToken, heldMs),

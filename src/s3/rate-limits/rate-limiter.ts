@@ -99,7 +99,8 @@ export class RateLimiter {
 
 function withPacedBody(call: OperationCall, meter: RequestMeter): OperationCall {
   const { body } = call;
-  if (body === undefined) return call;
+  // The budgets are on this thread, so it must read the body of the reply itself.
+  if (body === undefined) return call.defersBody === true ? { ...call, defersBody: false } : call;
   const { lengthBytes, announced } = body;
   const bytes = meter.paceOnRead(body, 'upload');
   return { ...call, body: { lengthBytes, announced, bytes, claims: () => body.claims() } };

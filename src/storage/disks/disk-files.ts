@@ -34,6 +34,7 @@ export interface DiskFilesParts {
 }
 
 const JOB_THREADS_SHARE = 3 / 4;
+const SPARE_THREADS_SHARE = 3 / 4;
 
 /**
  * Hands out a number of threads that may change, in order of arrival. The shard server limits the operations
@@ -90,6 +91,14 @@ export class DiskFiles implements Files {
 
   get isBusy(): boolean {
     return this.#running.size > 0;
+  }
+
+  /**
+   * The operations that other threads may run on the disk in addition. If the disk hangs, both kinds together
+   * must leave a part of the pool. A disk that yields its threads to faster ones has none to spare.
+   */
+  get spareThreads(): number {
+    return this.#parts.countsDirectWrites() ? 0 : Math.floor(this.#parts.threadsMax() * SPARE_THREADS_SHARE);
   }
 
   get hasQueue(): boolean {

@@ -28,6 +28,7 @@ import {
   appendWhole,
   type CompactionReport,
   type DiskStore,
+  type ShardLoan,
   type ShardReader,
   type ShardStat,
   type ShardStore,
@@ -127,6 +128,14 @@ export class DiskSet implements ShardStore {
     const disk = this.#diskOf(key);
     if (disk === undefined) return this.#readUnfound(() => this.readShort(key, range));
     return disk.useAtOnce((store) => store.readShort(key, range));
+  }
+
+  /** A disk that is slow lends nothing, so that its reads pass the guards of this thread. */
+  lend(key: ShardKey): ShardLoan | undefined {
+    const disk = this.#diskOf(key);
+    const threadsMax = disk === undefined || disk.isSlow ? 0 : disk.files.spareThreads;
+    const pinned = threadsMax === 0 ? undefined : disk?.store?.pin(key);
+    return pinned && Object.assign(pinned, { threadsMax });
   }
 
   /** A shard that no disk reported is absent only if every disk could be asked. */

@@ -29,6 +29,7 @@ import {
   appendWhole,
   type CompactionReport,
   type DiskStore,
+  type PinnedShard,
   type ShardReader,
   type ShardStat,
   type ShardVerdict,
@@ -217,6 +218,12 @@ class SegmentStore implements DiskStore {
     this.#assertOpen();
     this.#foreground += 1;
     return this.#access.readShort(key, range);
+  }
+
+  pin(key: ShardKey): PinnedShard | undefined {
+    this.#assertOpen();
+    this.#foreground += 1;
+    return this.#access.pin(key);
   }
 
   stat(key: ShardKey): Promise<ShardStat | undefined> {

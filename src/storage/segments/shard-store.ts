@@ -15,6 +15,24 @@ import type { WriteId } from '../../base/core/ids.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { AppendRequest, CommitReceipt, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
 import type { ShardKey, ShardOnDisks } from '../../base/core/shard-key.ts';
+import type { DataKey } from './format/data-key.ts';
+import type { Extent } from './format/extent.ts';
+
+/** Where a shard lies. It stays there until `release`, as it does for a reader (S4). */
+export interface PinnedShard {
+  readonly path: string;
+  readonly extent: Extent;
+  readonly objectHash: Uint8Array;
+  readonly dataKey: DataKey;
+  /** `latencyMs` is the duration of the slowest recent read, to which compaction yields. Call it once. */
+  release(latencyMs: number): void;
+}
+
+/** A shard that another thread reads from its file (../borrowed-shards.ts). */
+export interface ShardLoan extends PinnedShard {
+  /** How many operations all borrowers together may run on its disk at once. */
+  readonly threadsMax: number;
+}
 
 export interface ShardWriter {
   /**
@@ -96,6 +114,8 @@ export interface ShardStore {
   stat(key: ShardKey): Promise<ShardStat | undefined>;
   /** The object record that was committed with the shard. */
   record(key: ShardKey): Promise<Uint8Array | undefined>;
+  /** Undefined if the shard is absent, or its disk must be read through the store. Absent: it lends none. */
+  lend?(key: ShardKey): ShardLoan | undefined;
   /** See `ShardClient.keep`. Absent: the store knows no kinds of disk. */
   keep?(shard: ShardOnDisks): Promise<boolean>;
   /** Makes shards invisible and their space reclaimable. Resolves when durable, with how many existed. */
@@ -153,6 +173,8 @@ export interface DiskStore extends ShardStore {
   readonly wasRebuilt: boolean;
   /** Whether the index has a row for the shard, even a damaged one. */
   holds(key: ShardKey): boolean;
+  /** Undefined when no such shard is committed. */
+  pin(key: ShardKey): PinnedShard | undefined;
   /** The indices of the committed shards of one write. */
   indicesOf(writeId: WriteId): readonly number[];
   totals(): StoreTotals;

@@ -13,10 +13,10 @@ import { S3Error } from '../../../contracts/s3-errors.ts';
 import { withoutAbsent } from '../../../contracts/validators.ts';
 import { operations, type OperationName } from '../../../contracts/operations.ts';
 import type { IncomingBody, OutgoingBody } from '../../../base/core/body.ts';
-import type { CallContext, OperationReply } from './operation.ts';
+import type { CallContext, OperationCall, OperationReply } from './operation.ts';
 import { permitFor, type Permit, type ServedOperation, type ServerParts } from './operation-parts.ts';
 
-export interface DirectOptions {
+export interface DirectOptions extends Pick<OperationCall, 'defersBody'> {
   readonly context: CallContext;
   readonly body?: IncomingBody;
   readonly signal?: AbortSignal;
@@ -55,7 +55,7 @@ export function callDirectly(
   { parameters, options }: { readonly parameters: object; readonly options: DirectOptions },
   onEnd: (code?: string) => void,
 ): Promise<DirectReply> {
-  const { context, body, signal = NEVER } = options;
+  const { context, body, defersBody, signal = NEVER } = options;
   let permit: Permit | undefined;
   const handle = (granted: Permit): Promise<OperationReply> => {
     permit = granted;
@@ -64,7 +64,14 @@ export function callDirectly(
     const problem = operation.validate(checked);
     if (problem !== undefined) throw new S3Error('ValidationError', problem);
     if (signal.aborted) throw new PredastoreError('cancelled', 'the caller gave up');
-    const call = { operation: name, context, parameters: checked, admission: permit.admission, signal };
+    const call = {
+      operation: name,
+      context,
+      parameters: checked,
+      admission: permit.admission,
+      defersBody,
+      signal,
+    };
     return operation.handler(body === undefined ? call : { body, ...call });
   };
   return whenSettled(

@@ -55,6 +55,8 @@ export interface OperationCall {
   readonly body?: IncomingBody;
   /** Reserves memory for the bodies that the handler moves. Absent for the requests of operators. */
   readonly admission?: BodyAdmission | undefined;
+  /** The caller is a thread of this process that can read shards, so it takes a `DeferredRead` as a body. */
+  readonly defersBody?: boolean | undefined;
   /** Fires when the caller is known to be gone. */
   readonly signal: AbortSignal;
 }

@@ -6,6 +6,7 @@
 // channel identifies our protocol.
 
 import { readFile } from 'node:fs/promises';
+import { isMainThread } from 'node:worker_threads';
 import { assert } from '../../../base/core/assert.ts';
 import { isPredastoreError, messageOf, PredastoreError, wrapError } from '../../../base/core/errors.ts';
 import {
@@ -315,7 +316,7 @@ let hasCheckedBuffers = false;
  * events. With 4 MiB it had at most two, and uploads were 10–30 % faster.
  */
 async function warnOfSmallUdpBuffers(logger: Logger, library: keyof typeof UDP_SETTINGS): Promise<void> {
-  if (hasCheckedBuffers || process.platform !== 'linux') return;
+  if (hasCheckedBuffers || !isMainThread || process.platform !== 'linux') return;
   hasCheckedBuffers = true;
   const small: string[] = [];
   for (const setting of UDP_SETTINGS[library]) {

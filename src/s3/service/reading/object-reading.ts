@@ -6,6 +6,7 @@ import { whenResolved, type MaybePromise } from '../../../base/core/maybe-promis
 import { isoTimeMs } from '../../../base/core/time-text.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import { DEGRADED_READ_HEADER } from '../../../contracts/degraded-read.ts';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
 import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import type {
@@ -48,6 +49,7 @@ function authorizeRead(
       partNumber,
       leased: leasedRecordOf(call),
       admission: call.admission,
+      defersBody: call.defersBody,
       conditions: conditionsOf(request),
       permitKms: kmsPermit(parts, call, { bucketName: bucket.name, key }).permitKms,
       ...customerKeyOf(request),
@@ -219,7 +221,7 @@ export function getObject(parts: ServiceParts): TypedHandler<'GetObject'> {
       const described = describeFound(outcome, request, { bucket: question.bucket, visibility });
       const reply = { result: withWholeRange(described, outcome.record, call), body: outcome.body };
       if (outcome.degradedShards === 0) return reply;
-      return { ...reply, headers: { 'X-Spx-Degraded': String(outcome.degradedShards) } };
+      return { ...reply, headers: { [DEGRADED_READ_HEADER]: String(outcome.degradedShards) } };
     });
   return (request, call) =>
     Promise.resolve(

@@ -21,7 +21,7 @@ import type { Segment } from '../write/segment.ts';
 import type { SegmentSet } from '../write/segment-set.ts';
 import type { IndexEntry, ShardIndex } from '../index/shard-index.ts';
 import { SegmentShardReader, type ReaderCount } from './shard-reader.ts';
-import type { ShardStat, ShardVerdict } from '../shard-store.ts';
+import type { PinnedShard, ShardStat, ShardVerdict } from '../shard-store.ts';
 import { decodeRow } from '../format/sidecar-row.ts';
 import type { StoreMetrics } from '../store-metrics.ts';
 
@@ -61,6 +61,20 @@ export class ShardAccess {
     if (range.end > lengthBytes) throw shardTooShort();
     if (range.end === range.start) return { lengthBytes, bytes: new Uint8Array(0) };
     return this.#reader(entry, range, this.#pace).whole();
+  }
+
+  pin(key: ShardKey): PinnedShard | undefined {
+    const { index, keys, segments, latency, clock } = this.#parts;
+    const entry = index.get(key);
+    if (entry === undefined) return undefined;
+    const { extent, objectHash } = entry;
+    const [segment, dataKey] = [segments.get(extent.segment), keys.keyOf(extent)];
+    segments.pin(segment, entry);
+    const release = (latencyMs: number): void => {
+      latency.record(clock.monotonicMs() - latencyMs);
+      segments.unpin(segment, entry);
+    };
+    return { path: segment.pathOf(extent), extent, objectHash, dataKey, release };
   }
 
   /** Throws `shard-corrupt` when a file of the shard was missing or too short at the start. */

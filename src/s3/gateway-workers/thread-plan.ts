@@ -1,0 +1,71 @@
+// Decides how many gateway workers a node runs, and divides its read cache and its memory for transfers
+// between the threads.
+
+import { availableParallelism } from 'node:os';
+import { invalidConfig } from '../../base/core/errors.ts';
+import { MIB } from '../../base/core/limits.ts';
+import { nativeCore } from '../../base/native/addon.ts';
+import { memoryLimitBytes } from '../../base/platform/process-usage.ts';
+import type { Config, NodeConfig } from '../../contracts/config/config.ts';
+import { budgetBytesFor, readCacheBytesFor } from '../../net/admission/memory-budget.ts';
+
+/** The heap of a worker, and the idle buffers of its pool. */
+const WORKER_BYTES = 160 * MIB;
+/** A read cache of the default size grows beyond this only if clients repeat their reads. */
+const READ_CACHE_INITIAL_BYTES = 32 * MIB;
+
+export interface Machine {
+  readonly cores: number;
+  readonly memoryBytes: number;
+  /** Only the native core can pass connections to other threads. */
+  readonly hasNativeCore: boolean;
+}
+
+export interface ThreadMemory {
+  readonly cache: { readonly capacityBytes: number; readonly initialBytes: number };
+  readonly budgetBytes: number;
+}
+
+export interface ThreadPlan {
+  readonly workers: number;
+  readonly main: ThreadMemory;
+  /** That of each worker. Undefined if workers read no shards. */
+  readonly worker: ThreadMemory | undefined;
+}
+
+export function threadPlanOf(
+  { s3 }: Pick<Config, 's3'>,
+  node: NodeConfig,
+  machine = thisMachine(),
+): ThreadPlan {
+  const canHaveWorkers = node.gateway !== undefined && s3.tls && machine.hasNativeCore;
+  const workers = canHaveWorkers ? s3.workers : 0;
+  const cacheBytes = readCacheBytesOf(s3, machine.memoryBytes);
+  const initialBytes = s3.readCacheBytes ?? READ_CACHE_INITIAL_BYTES;
+  const budgetBytes =
+    s3.transferMemoryBytes ?? budgetBytesFor(machine.memoryBytes - cacheBytes - workers * WORKER_BYTES);
+  const readers = node.storage !== undefined && s3.directCalls ? workers : 0;
+  const cache = { capacityBytes: cacheBytes / (readers + 1), initialBytes: initialBytes / (readers + 1) };
+  if (readers === 0) return { workers, main: { cache, budgetBytes }, worker: undefined };
+  // The main thread has all uploads, and the downloads for which a worker has no room.
+  const workerBytes = Math.floor(budgetBytes / 2 / readers);
+  const main = { cache, budgetBytes: budgetBytes - readers * workerBytes };
+  return { workers, main, worker: { cache, budgetBytes: workerBytes } };
+}
+
+function thisMachine(): Machine {
+  return {
+    cores: availableParallelism(),
+    memoryBytes: memoryLimitBytes(),
+    hasNativeCore: nativeCore !== null,
+  };
+}
+
+function readCacheBytesOf(s3: Config['s3'], limitBytes: number): number {
+  const bytes = s3.readCacheBytes ?? readCacheBytesFor(limitBytes);
+  if (bytes <= limitBytes / 2) return bytes;
+  const halfMib = Math.floor(limitBytes / 2 / MIB);
+  throw invalidConfig(
+    `[s3] read_cache_mib is more than half of this node's memory limit. Set it to ${halfMib} or less.`,
+  );
+}
