@@ -19,7 +19,7 @@ import { SHARD_READ_STALL_MS } from '../base/core/limits.ts';
 import { getOrCreate } from '../base/core/maps.ts';
 import { whenResolved, type MaybePromise } from '../base/core/maybe-promise.ts';
 import { shardKeyText, type ShardKey, type ShardOnDisks } from '../base/core/shard-key.ts';
-import { within, type Timer } from '../base/platform/clock.ts';
+import { within } from '../base/platform/clock.ts';
 import type { Files } from '../base/platform/files.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import { settled } from '../base/platform/task.ts';
@@ -133,7 +133,7 @@ export class BorrowedShards {
   readonly #loans = new Map<string, Loan>();
   /** By store id. */
   readonly #disks = new Map<string, BorrowedDisk>();
-  #timer: Timer | undefined;
+  #isRetiring = false;
 
   constructor(parts: BorrowerParts) {
     this.#parts = parts;
@@ -214,13 +214,17 @@ export class BorrowedShards {
     const { owner, clock } = this.#parts;
     const place = owner.lend(key).then(
       (lent) => (loan.place = lent && this.#placeOf(key, lent)),
-      (error: unknown) => void this.#giveUp(loan, error),
+      (error: unknown) => {
+        this.#giveUp(loan, error);
+        return undefined;
+      },
     );
     const loan: Loan = { name, sinceMs: clock.monotonicMs(), place, holders: 1 };
     const [oldest] = this.#loans.values();
     if (oldest !== undefined && this.#loans.size >= LOANS_MAX) this.#retire(oldest);
     this.#loans.set(name, loan);
-    this.#timer ??= clock.after(LOAN_MS, this.#retireOld);
+    if (!this.#isRetiring) clock.after(LOAN_MS, this.#retireOld);
+    this.#isRetiring = true;
     return loan;
   }
 
@@ -283,7 +287,8 @@ export class BorrowedShards {
       if (nowMs - loan.sinceMs < LOAN_MS) break;
       this.#retire(loan);
     }
-    this.#timer = this.#loans.size === 0 ? undefined : clock.after(LOAN_MS / 4, this.#retireOld);
+    this.#isRetiring = this.#loans.size > 0;
+    if (this.#isRetiring) clock.after(LOAN_MS / 4, this.#retireOld);
   };
 
   #retire(loan: Loan): void {

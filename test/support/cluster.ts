@@ -442,13 +442,16 @@ function idsOf(cluster: LocalCluster): readonly NodeId[] {
   return cluster.nodes.map(({ id }) => id);
 }
 
+/** The default would depend on the machine. `TEST_WORKERS=2` runs any test of a cluster with workers. */
+const WORKERS = process.env['TEST_WORKERS'] ?? 0;
+
 /** The configuration file of `nodes` nodes, of which the first `options.nodes` have a NATS server. */
 export function tomlOf(
   options: TestClusterOptions,
   hostOf: (node: number) => string,
   nodes = options.nodes,
 ): string {
-  const { dataShards, parityShards, config = '' } = options;
+  const { dataShards, parityShards, config = '', s3 = '' } = options;
   const entries = Array.from({ length: nodes }, (_, index) => {
     const host = hostOf(index + 1);
     const server = `
@@ -475,7 +478,7 @@ secret_access_key = "${TEST_CREDENTIALS.secretAccessKey}"
 account_id = "${TEST_CREDENTIALS.accountId}"
 [s3]
 port = ${PORTS.s3}
-${options.s3 ?? ''}
+${s3.includes('workers') ? '' : `workers = ${WORKERS}\n`}${s3}
 ${entries.join('')}
 ${config}
 `;

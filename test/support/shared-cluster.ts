@@ -28,7 +28,7 @@ export type SharedCluster = Pick<TestCluster, 'directory' | 'endpoint' | 's3' | 
 export function sharedCluster(): Promise<SharedCluster> {
   return withState(async (state) => {
     const cluster = await (state === undefined
-      ? TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1 })
+      ? TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1, s3: 'workers = 2' })
       : TestCluster.attach(state.directory));
     const { directory } = cluster;
     await writeState({ directory, users: (state?.users ?? 0) + 1 });

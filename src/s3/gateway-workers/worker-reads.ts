@@ -129,7 +129,6 @@ class LongRead implements BlobPin {
       if (isClosed || !this.#end()) throw error;
       logger.debug('the main thread continues a download', { offset, reason: messageOf(error) });
       body = relayedBody(await main.ask('resumeRead', { id: this.#id, offset }), main);
-      if (isClosed) close();
       return body.take(Math.min(limitBytes, CELL_BYTES));
     };
     const take = async (limitBytes: number): Promise<CollectedBytes> => {
@@ -140,6 +139,8 @@ class LongRead implements BlobPin {
         return window;
       } finally {
         this.#isTaking = false;
+        // The body that was closed meanwhile may have been replaced.
+        if (isClosed) close();
         if (isClosed || offset === lengthBytes) this.release();
       }
     };

@@ -8,13 +8,17 @@ import { get } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
 import {
+  CompleteMultipartUploadCommand,
   CreateBucketCommand,
+  CreateMultipartUploadCommand,
   GetObjectCommand,
   ListObjectsV2Command,
   PutBucketPolicyCommand,
   PutObjectCommand,
+  UploadPartCommand,
 } from '@aws-sdk/client-s3';
 import { GetCallerIdentityCommand, GetSessionTokenCommand, STSClient } from '@aws-sdk/client-sts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
@@ -39,6 +43,24 @@ const CRASH_HOOK = `if (require('node:worker_threads').workerData?.worker !== un
   setInterval(() => {
     if (require('node:fs').existsSync(${JSON.stringify(crashFile)})) throw new Error('injected bug');
   }, 50).unref();`;
+const hangFile = join(directory, 'hang');
+/** The first worker stands still while the file exists. */
+const HANG_HOOK = `if (require('node:worker_threads').workerData?.worker === 1)
+  setInterval(() => {
+    while (require('node:fs').existsSync(${JSON.stringify(hangFile)}))
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
+  }, 50).unref();`;
+const blindFile = join(directory, 'blind');
+/** While the file exists, a worker can open no shard, neither by itself nor through the main thread. */
+const BLIND_HOOK = `{
+  const { parentPort } = require('node:worker_threads');
+  const post = parentPort?.postMessage.bind(parentPort);
+  if (parentPort !== null)
+    parentPort.postMessage = ([text, ...bytes], moved) => {
+      const isBlind = require('node:fs').existsSync(${JSON.stringify(blindFile)});
+      post([isBlind ? text.replaceAll(/"(lend|get)Shard"/g, '"unknown"') : text, ...bytes], moved);
+    };
+}`;
 const growthFile = join(directory, 'grow');
 /**
  * While the file exists, the main thread grows by 10 MiB a second. Each worker then drops an object, which
@@ -64,7 +86,7 @@ let wire: S3Wire;
 
 beforeAll(async () => {
   const hook = join(directory, 'hook.cjs');
-  writeFileSync(hook, CRASH_HOOK + GARBAGE_HOOK);
+  writeFileSync(hook, CRASH_HOOK + HANG_HOOK + BLIND_HOOK + GARBAGE_HOOK);
   process.env['NODE_OPTIONS'] = `${process.env['NODE_OPTIONS'] ?? ''} --require ${hook}`;
   const config = `[access_log]\nfile = "${accessLog}"`;
   const shape = { nodes: 1, dataShards: 1, parityShards: 0 };
@@ -163,6 +185,29 @@ test('a customer key, unusual text and the request to skip MD5 reach the store',
   });
   expect(chunk.headers.etag).toBe('"ae8b14860a7998880000000000000009"');
 });
+
+test('ranges within and across the parts of an object come back unchanged', async () => {
+  const [s3, object, MIB] = [cluster.s3(1), { Bucket, Key: 'parts' }, 1024 ** 2];
+  const { UploadId } = await s3.send(new CreateMultipartUploadCommand(object));
+  const Parts = [];
+  for (const PartNumber of [1, 2, 3, 4]) {
+    const Body = LARGE.subarray((PartNumber - 1) * 6 * MIB, PartNumber * 6 * MIB);
+    const { ETag } = await s3.send(new UploadPartCommand({ ...object, UploadId, PartNumber, Body }));
+    Parts.push({ PartNumber, ETag });
+  }
+  await s3.send(new CompleteMultipartUploadCommand({ ...object, UploadId, MultipartUpload: { Parts } }));
+  for (const [start, length] of [
+    [7 * MIB + 1, 4_112],
+    [12 * MIB - 100, 4_112],
+    [12 * MIB - 100_000, 200_000],
+    [11 * MIB, 8 * MIB],
+    [LARGE.length - 1, 1],
+  ]) {
+    const headers = { range: `bytes=${start}-${start + length - 1}` };
+    const { body } = await wire.send({ method: 'GET', path: `/${Bucket}/parts`, headers });
+    expect([start, body.equals(LARGE.subarray(start, start + length))]).toEqual([start, true]);
+  }
+}, 60_000);
 
 test('an error keeps its code and its fields', async () => {
   const headers = { 'content-md5': createHash('md5').update('other').digest('base64') };
@@ -281,10 +326,48 @@ if (nativeCore === null) {
       expect(JSON.parse(entry.exec(await cluster.log(1))[0])).toHaveProperty('worker');
     });
 
+    test('the main thread reads an object whose shards a worker cannot open', async () => {
+      const body = randomBytes(100_000);
+      await wire.send({ method: 'PUT', path: `/${Bucket}/unseen`, body });
+      writeFileSync(blindFile, '');
+      try {
+        expect(body.equals((await wire.send({ method: 'GET', path: `/${Bucket}/unseen` })).body)).toBe(true);
+      } finally {
+        rmSync(blindFile);
+      }
+      await untilNothingIsHeld();
+    }, 60_000);
+
+    test('the main thread continues a download whose next part a worker cannot open', async () => {
+      // A loan that an earlier test has left would let the worker read a later part.
+      await sleep(2_000);
+      const onHead = () => writeFileSync(blindFile, '');
+      try {
+        const { body } = await wire.send({ method: 'GET', path: `/${Bucket}/parts`, onHead });
+        expect(body.equals(LARGE)).toBe(true);
+      } finally {
+        rmSync(blindFile);
+      }
+      await untilNothingIsHeld();
+    }, 60_000);
+
+    test('a worker that hangs is replaced', async () => {
+      const failures = await metric('predastore_s3_worker_failures_total');
+      writeFileSync(hangFile, '');
+      try {
+        await until(async () => (await cluster.log(1)).includes('it has not answered for 10 s'), 50_000);
+      } finally {
+        rmSync(hangFile);
+      }
+      await until(async () => (await metric('predastore_s3_workers')) === 2, 20_000);
+      expect(await metric('predastore_s3_worker_failures_total')).toBeGreaterThan(failures);
+    }, 90_000);
+
     test('workers that crash release their memory, are reported and come back; the port stays open', async () => {
       const { download, upload, response } = await stalledTransfers();
+      const failures = await metric('predastore_s3_worker_failures_total');
       writeFileSync(crashFile, '');
-      await until(async () => (await metric('predastore_s3_worker_failures_total')) >= 2);
+      await until(async () => (await metric('predastore_s3_worker_failures_total')) >= failures + 2);
       response.resume();
       expect([await download.cut, await upload.cut]).toEqual([true, true]);
       const single = cluster.wire(1, { silenceMs: 60_000, socketsMax: 1 });

@@ -47,3 +47,19 @@ test('buffers of a burst are not kept, and do not block buffers of another size'
   reused(8, MIB / 16);
   expect(reused(8, MIB / 16)).toBe(8);
 });
+
+test('two pools that exchange buffers allocate none, however many portions move in one direction', () => {
+  const [sender, receiver] = [new BufferPool(), new BufferPool()];
+  const moved = (bytes) => structuredClone(bytes, { transfer: [bytes.buffer] });
+  const marks = Array.from({ length: 6 }, (_, turn) => {
+    const portion = sender.takeAway(65_536);
+    // Only the first two buffers get a mark.
+    if (turn < 2) portion.fill(7 + turn);
+    const received = moved(portion);
+    const spare = receiver.adopt(received);
+    if (spare !== undefined) sender.refill(moved(spare));
+    receiver.give(received);
+    return received[65_535];
+  });
+  expect(marks).toEqual([7, 8, 7, 8, 7, 8]);
+});
