@@ -65,8 +65,8 @@ import { uploadTable, type UploadTable } from './tables/upload-table.ts';
 import { versionTable, type VersionTable } from './tables/version-table.ts';
 import type { ViewMaintenance } from './view/view-maintenance.ts';
 import type { ViewTables } from './rows/view-tables.ts';
-import type { Page } from './view/listing.ts';
-import { withUnwritten, type ListedKeys } from './view/unwritten-rows.ts';
+import { excerptOrPage } from './view/listing-excerpt.ts';
+import { scanCurrent } from './view/unwritten-rows.ts';
 import type { ViewSnapshot } from './view/view.ts';
 
 /** Each waits for a barrier. */
@@ -193,17 +193,7 @@ export class StreamMetadata {
     this.room = room;
     this.pins = parts.pins;
     setMaxListeners(0, this.#closing.signal);
-    const tables: TableParts = {
-      log,
-      view,
-      read: (subject) => this.#catchUp().then(() => this.#recordAt(subject)),
-      readCurrent: (subject) => log.readCurrent(() => this.#recordAt(subject)),
-      peek: (subject) => feed.recordAt(subject),
-      lastPartChange: (uploadId) => feed.lastChange(uploadId),
-      catchUp: () => this.#catchUpWritten(),
-      list: (keys, scan) => this.#list(keys, scan),
-      delivered: feed.delivered,
-    };
+    const tables = this.#tableParts();
     this.records = (kind) => ({ ...recordTable(tables, kind), catchUp: () => this.#catchUp() });
     this.objects = objectTable(tables, feed.renames);
     this.versions = versionTable(tables);
@@ -256,6 +246,22 @@ export class StreamMetadata {
     this.#tail = new StreamTail({ ...tailing, start: view.position, preferLocalConsumer: true });
     this.pace = this.#openPace();
     this.#running = this.#run({ ...tailing, tail: this.#tail, sender: this.#sender });
+  }
+
+  #tableParts(): TableParts {
+    const { log, view, feed } = this.#parts;
+    return {
+      log,
+      view,
+      read: (subject) => this.#catchUp().then(() => this.#recordAt(subject)),
+      readCurrent: (subject) => log.readCurrent(() => this.#recordAt(subject)),
+      peek: (subject) => feed.recordAt(subject),
+      lastPartChange: (uploadId) => feed.lastChange(uploadId),
+      catchUp: () => this.#catchUpWritten(),
+      list: (keys, scan) => this.#readListed((stored) => scanCurrent(stored, feed.unwritten, keys, scan)),
+      listOrCopy: (query) => this.#readListed((stored) => excerptOrPage(stored, feed.unwritten, query)),
+      delivered: feed.delivered,
+    };
   }
 
   #recordAt(subject: string): Versioned<Buffer> | undefined | ReturnType<TableParts['read']> {
@@ -598,15 +604,11 @@ export class StreamMetadata {
     return extent;
   }
 
-  async #list<Entry>(keys: ListedKeys, scan: (tables: ViewTables) => Page<Entry>): Promise<Page<Entry>> {
+  async #readListed<T>(look: (stored: ViewTables) => T): Promise<T> {
     const { view, feed } = this.#parts;
     // The view may be replaced by an older one between the end of the wait and the scan.
     while (!feed.delivered.has(await this.#catchUp()));
-    return view.read((stored) => {
-      const { tables, position } = withUnwritten(stored, feed.unwritten, keys);
-      const { entries, truncated } = scan(tables);
-      return { entries, truncated, position };
-    });
+    return view.read(look);
   }
 
   /** Like `#catchUp`, but waits until the commits are in the rows of the view. */

@@ -8,6 +8,7 @@ import type { BodyAdmission } from '../base/core/body-admission.ts';
 import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../base/core/body.ts';
 import type { BucketRecord, ObjectProperties, ObjectRecord, RevisedProperty } from '../contracts/records.ts';
 import type { ListedFields } from '../metadata/view/listed-fields.ts';
+import type { Excerpt } from '../metadata/view/listing-excerpt.ts';
 import type { ListPage, ListQuery } from '../metadata/view/listing.ts';
 import type { ListedVersion, VersionPage, VersionQuery } from '../metadata/view/version-listing.ts';
 import type { Requested } from './commit/commit-note.ts';
@@ -278,6 +279,8 @@ export interface ObjectStore {
   /** Tells which versions of a bucket lifecycle rules must leave alone, because another site needs them. */
   replicationClaim(bucket: BucketRecord): Promise<ReplicationClaim>;
   list(request: ListRequest): Promise<ListOutcome>;
+  /** Like `list`, for a caller that passes an excerpt on to another thread. */
+  listOrCopy(request: ListRequest): Promise<ListOutcome<ListPage | Excerpt>>;
   listVersions(request: ListRequest<VersionQuery>): Promise<ListOutcome<VersionPage>>;
   /** The same page with only the fields that S3 listings show. */
   listVersionsBriefly(request: ListRequest<VersionQuery>): Promise<ListOutcome<VersionPage<ListedFields>>>;

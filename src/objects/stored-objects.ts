@@ -31,6 +31,10 @@ export function createObjectStore(context: ReadContext): ObjectStore {
       isSnapshotBucket(request.bucket)
         ? listSnapshot(context, request.bucket, request)
         : listPage(context, request, context.metadata.objects),
+    listOrCopy: (request) =>
+      isSnapshotBucket(request.bucket)
+        ? listSnapshot(context, request.bucket, request)
+        : listPage(context, request, { list: context.metadata.objects.listOrCopy }),
     listVersions: (request) => listPage(context, request, context.metadata.versions),
     listVersionsBriefly: (request) =>
       isSnapshotBucket(request.bucket)

@@ -103,6 +103,12 @@ export function rowsOf({ first, index, values }: Group): Row[] {
   return rows;
 }
 
+export function rowCount({ index }: Group): number {
+  let count = 0;
+  for (let at = 0; at < index.length; at = entryEnd(index, at)) count += 1;
+  return count;
+}
+
 export function rowIn(group: Group, key: string): Row | undefined {
   const { at, end, valueAt, valueEnd } = placeOf(group, key);
   return at === end ? undefined : [key, group.values.slice(valueAt, valueEnd), checksumAt(group.index, at)];

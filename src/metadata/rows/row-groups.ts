@@ -41,9 +41,16 @@ export interface RowRange extends Pick<RangeOptions, 'limit' | 'transaction'> {
   readonly end?: Buffer;
 }
 
+/** What lookups and scans need of an LMDB table. */
+export interface GroupReader {
+  getKeys(options: RangeOptions): Iterable<Buffer>;
+  getRange(options: RangeOptions): Iterable<{ readonly key: Buffer; readonly value: Buffer }>;
+  getBinaryFast(key: Buffer): Buffer | undefined;
+}
+
 /** Lookups and scans throw a `ViewCorruptionError` when they meet corruption. */
-export class RowGroups {
-  readonly groups: Database<Buffer, Buffer>;
+export class RowGroups<Groups extends GroupReader = Database<Buffer, Buffer>> {
+  readonly groups: Groups;
   readonly name: string;
   /** Starts every checksum of this table. */
   readonly seed: number;
@@ -52,7 +59,7 @@ export class RowGroups {
   /** As of the last transaction. */
   totals: Totals = [0, 0];
 
-  constructor(groups: Database<Buffer, Buffer>, name: string, groupBytes: number) {
+  constructor(groups: Groups, name: string, groupBytes: number) {
     this.groups = groups;
     this.name = name;
     this.seed = crc32(name);

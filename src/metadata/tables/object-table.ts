@@ -154,6 +154,8 @@ export function objectTable(parts: TableParts, renames: RecentRenames) {
     },
 
     list: (query: ListQuery): Promise<ListPage> => list(query, (tables) => scanObjects(tables, query)),
+
+    listOrCopy: parts.listOrCopy,
   };
 }
 

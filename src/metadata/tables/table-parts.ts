@@ -6,7 +6,8 @@ import type { Commit, CommitOutcome, Versioned } from '../records/commits.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import type { RevisionWaiters } from '../log/revision-waiters.ts';
 import type { ViewTables } from '../rows/view-tables.ts';
-import type { Page } from '../view/listing.ts';
+import type { Excerpt } from '../view/listing-excerpt.ts';
+import type { ListPage, ListQuery, Page } from '../view/listing.ts';
 import type { ListedKeys } from '../view/unwritten-rows.ts';
 import type { View } from '../view/view.ts';
 
@@ -31,6 +32,8 @@ export interface TableParts {
   readonly catchUp: () => Promise<void>;
   /** Scans a page that shows every commit acknowledged before the call, and adds its position. */
   readonly list: <Entry>(keys: ListedKeys, scan: (tables: ViewTables) => Page<Entry>) => Promise<Page<Entry>>;
+  /** Like `list` of objects, but returns an excerpt in place of the page if it can. */
+  readonly listOrCopy: (query: ListQuery) => Promise<ListPage | Excerpt>;
   /** Waits for delivery, after which small records are in memory. */
   readonly delivered: RevisionWaiters;
 }

@@ -14,8 +14,7 @@ import type { StreamPoint, Versioned } from '../records/commits.ts';
 import { listedFieldsOf, type ListedFields } from './listed-fields.ts';
 import { bytesOf, latin1Of, type Row } from '../rows/row-group.ts';
 import { escapedKey, revisionIn, ROW_KEY_BYTES_MAX, viewKey } from '../rows/view-rows.ts';
-import type { RowGroups } from '../rows/row-groups.ts';
-import type { ViewTables } from '../rows/view-tables.ts';
+import type { GroupReader, RowGroups } from '../rows/row-groups.ts';
 
 export interface ListedObject<Fields = ListedFields> extends Versioned<Fields> {
   readonly key: string;
@@ -53,12 +52,12 @@ export type ListPage = Page<{ readonly kind: 'object'; readonly object: ListedOb
 export type ListEntry = ListPage['entries'][number];
 
 /** Above every UTF-8 byte, and so above every key of a group. */
-const GROUP_END = Buffer.from([0xff]);
+export const GROUP_END = Buffer.from([0xff]);
 export const NUL = Buffer.from([0]);
 
 /** A table whose rows lie in the order of S3 keys. */
 export interface Source {
-  readonly rows: RowGroups;
+  readonly rows: RowGroups<GroupReader>;
   /** The first row key for an S3 key or prefix. */
   readonly startOf: (key: Buffer) => Buffer;
   readonly keyOf: (rowKey: string) => string;
@@ -85,7 +84,10 @@ export interface Scan<Entry> extends Pick<ListQuery, 'prefix' | 'delimiter' | 'l
   readonly entryOf: (found: FoundRow) => Entry;
 }
 
-export function scanObjects(tables: ViewTables, query: ListQuery): ListPage {
+export function scanObjects(
+  tables: { readonly objects: RowGroups<GroupReader> },
+  query: ListQuery,
+): ListPage {
   const objects = singleRowSource(tables.objects, query.bucketId);
   return scanPage({
     ...query,
@@ -107,7 +109,7 @@ export function decodedKey(key: string): string {
 }
 
 /** A table with a row for each key. */
-export function singleRowSource(rows: RowGroups, bucketId: string): Source {
+export function singleRowSource(rows: RowGroups<GroupReader>, bucketId: string): Source {
   const headBytes = viewKey(bucketId, Buffer.alloc(0)).length;
   return {
     rows,
@@ -260,6 +262,6 @@ class Cursor {
 }
 
 /** A client's marker may exceed LMDB's key limit. Truncating it is safe, because no row key is that long. */
-function bounded(rowKey: Buffer): Buffer {
+export function bounded(rowKey: Buffer): Buffer {
   return rowKey.subarray(0, ROW_KEY_BYTES_MAX);
 }

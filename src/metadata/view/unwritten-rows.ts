@@ -9,12 +9,12 @@ import { NULL_VERSION } from '../../base/core/ids.ts';
 import type { StreamPoint } from '../records/commits.ts';
 import { isDeleteMarker } from '../records/record-codec.ts';
 import { bytesOf, latin1Of, rowChecksum, type Row } from '../rows/row-group.ts';
-import { RowGroups, type RowRange } from '../rows/row-groups.ts';
+import { RowGroups, type GroupReader, type RowRange } from '../rows/row-groups.ts';
 import { viewKey } from '../rows/view-rows.ts';
 import { readState } from '../rows/view-state.ts';
 import type { ViewTables } from '../rows/view-tables.ts';
 import { parseSubject, type RecordName } from '../subjects.ts';
-import type { ListQuery } from './listing.ts';
+import type { ListQuery, Page } from './listing.ts';
 import { rowOf, versionPlaceOf } from './view-batch.ts';
 import type { ViewWriter } from './view-writer.ts';
 
@@ -27,37 +27,87 @@ export interface ListedTables {
   readonly position: StreamPoint;
 }
 
-/** The result is valid until the next turn of the event loop, like the read transaction of `stored`. */
-export function withUnwritten(
+type ListedName = RecordName & { readonly kind: 'object' | 'version' };
+type Writer = Pick<ViewWriter, 'unwrittenAfter'>;
+
+/** Scans a page that shows the unwritten changes too, and adds its position. */
+export function scanCurrent<Entry>(
   stored: ViewTables,
-  writer: Pick<ViewWriter, 'unwrittenAfter'>,
-  { bucketId, prefix }: ListedKeys,
-): ListedTables {
-  // A transaction in progress may be visible already, so the position must come from the rows themselves.
-  const state = readState(stored.state);
+  writer: Writer,
+  keys: ListedKeys,
+  scan: (tables: ViewTables) => Page<Entry>,
+): Page<Entry> {
+  const { tables, position } = withUnwritten(stored, writer, keys);
+  const { entries, truncated } = scan(tables);
+  return { entries, truncated, position };
+}
+
+/**
+ * The result is valid until the next turn of the event loop, like the read transaction of `stored`.
+ *
+ * @internal Exported for tests.
+ */
+export function withUnwritten(stored: ViewTables, writer: Writer, keys: ListedKeys): ListedTables {
+  const { messages, position } = unwrittenIn(stored, writer, keys.bucketId);
   const overlay = {
     objects: new OverlaidRows(stored.objects),
     markers: new OverlaidRows(stored.markers),
     versions: new OverlaidRows(stored.versions),
     nullVersions: new OverlaidRows(stored.nullVersions),
   };
-  const start = Buffer.from(prefix);
+  for (const [name, message] of listed(messages, keys)) setRows(overlay, name, message);
+  return { tables: { ...stored, ...overlay }, position };
+}
+
+/** Like `withUnwritten`, for the table of objects alone. */
+export function withUnwrittenObjects(
+  stored: RowGroups<GroupReader>,
+  messages: readonly TailMessage[],
+  keys: ListedKeys,
+): RowGroups<GroupReader> {
+  const objects = new OverlaidRows(stored);
+  for (const [name, message] of listed(messages, keys))
+    if (name.kind === 'object') objects.set(viewKey(name.bucketId, name.key), currentRowsOf(message).object);
+  return objects;
+}
+
+/** The messages that `stored` lacks and that may concern the bucket, and the position after all of them. */
+export function unwrittenIn(
+  stored: ViewTables,
+  writer: Writer,
+  bucketId: string,
+): { readonly messages: readonly TailMessage[]; readonly position: StreamPoint } {
+  // A transaction in progress may be visible already, so the position must come from the rows themselves.
+  const state = readState(stored.state);
+  const messages: TailMessage[] = [];
   let last: Pick<TailMessage, 'sequence' | 'storedMs'> = {
     sequence: state.position.applied,
     storedMs: state.appliedMs ?? 0,
   };
   for (const message of writer.unwrittenAfter(state.position.applied)) {
     last = message;
-    if (!message.subject.includes(bucketId)) continue;
+    if (message.subject.includes(bucketId)) messages.push(message);
+  }
+  return { messages, position: { sequence: last.sequence, storedMs: last.storedMs ?? 0 } };
+}
+
+function* listed(
+  messages: readonly TailMessage[],
+  { bucketId, prefix }: ListedKeys,
+): Generator<readonly [ListedName, TailMessage]> {
+  const start = Buffer.from(prefix);
+  for (const message of messages) {
     const name = parseSubject(message.subject);
     if (name.kind !== 'object' && name.kind !== 'version') continue;
-    if (name.bucketId === bucketId && start.equals(name.key.subarray(0, start.length)))
-      setRows(overlay, name, message);
+    if (name.bucketId === bucketId && start.equals(name.key.subarray(0, start.length))) yield [name, message];
   }
-  return {
-    tables: { ...stored, ...overlay },
-    position: { sequence: last.sequence, storedMs: last.storedMs ?? 0 },
-  };
+}
+
+/** The rows of a current record in the two tables that it may belong to. */
+function currentRowsOf(message: TailMessage): Record<'object' | 'marker', Buffer | undefined> {
+  const row = rowOf(message);
+  const isMarker = row !== undefined && isDeleteMarker(message.payload);
+  return isMarker ? { object: undefined, marker: row } : { object: row, marker: undefined };
 }
 
 /** Changes the same rows as view-batch.ts will. */
@@ -67,17 +117,18 @@ function setRows(
     markers,
     versions,
     nullVersions,
-  }: Record<'objects' | 'markers' | 'versions' | 'nullVersions', OverlaidRows>,
-  name: RecordName & { readonly kind: 'object' | 'version' },
+  }: Record<'objects' | 'markers' | 'versions' | 'nullVersions', OverlaidRows<GroupReader>>,
+  name: ListedName,
   message: TailMessage,
 ): void {
-  const [key, row] = [viewKey(name.bucketId, name.key), rowOf(message)];
+  const key = viewKey(name.bucketId, name.key);
   if (name.kind === 'object') {
-    const isMarker = row !== undefined && isDeleteMarker(message.payload);
-    objects.set(key, isMarker ? undefined : row);
-    markers.set(key, isMarker ? row : undefined);
+    const { object, marker } = currentRowsOf(message);
+    objects.set(key, object);
+    markers.set(key, marker);
     return;
   }
+  const row = rowOf(message);
   const isNull = name.version === NULL_VERSION;
   const place = versionPlaceOf(name, message, isNull ? nullVersions.getBinary(key) : undefined);
   if (typeof place === 'string') return;
@@ -87,12 +138,12 @@ function setRows(
 }
 
 /** A table whose lookups and scans prefer the rows that were set in memory. */
-class OverlaidRows extends RowGroups {
+class OverlaidRows<Groups extends GroupReader> extends RowGroups<Groups> {
   /** `undefined` hides a stored row. */
   readonly #rows = new Map<string, Row | undefined>();
   #sortedKeys: readonly string[] | undefined;
 
-  constructor({ groups, name, groupBytes }: RowGroups) {
+  constructor({ groups, name, groupBytes }: RowGroups<Groups>) {
     super(groups, name, groupBytes);
   }
 

@@ -8,6 +8,7 @@ import { DeferredRead } from '../../objects/read/deferred-read.ts';
 import { parameterOf } from '../gateway/access-record.ts';
 import type { RequestContext, S3Client } from '../gateway/s3-client.ts';
 import type { Release } from '../gateway/document-memory.ts';
+import { DeferredListing } from '../service/listing/deferred-listing.ts';
 import type { Channel } from './channel.ts';
 import { OfferedDownloads } from './downloads.ts';
 import type { Call, CallAnswer, RelayedBody, WorkerMethods } from './protocol.ts';
@@ -51,8 +52,10 @@ export class CallServer {
       const read = { order: body.order, id: body.isLong ? this.#keepRead(body) : undefined };
       return { result, headers, isLogged, read, bytes: body.cipher?.export(), download: undefined };
     }
+    if (body instanceof DeferredListing)
+      return { result, headers, isLogged, listing: body.order, bytes: body.buffer, download: undefined };
     const { bytes, download } = body === undefined ? NO_BODY : await this.downloads.relay(body);
-    return { result, headers, isLogged, read: undefined, bytes, download };
+    return { result, headers, isLogged, bytes, download };
   }
 
   /** A read that has ended counts as replaced, so that its worker keeps the shards that it has open. */

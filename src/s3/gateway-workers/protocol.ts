@@ -19,6 +19,7 @@ import type { ReadOrder } from '../../objects/read/deferred-read.ts';
 import type { LentShard } from '../../storage/borrowed-shards.ts';
 import type { NodeLocation } from '../../storage/shards/client/node-connection.ts';
 import type { ThreadMemory } from './thread-plan.ts';
+import type { ListingOrder } from '../service/listing/deferred-listing.ts';
 import type { Series } from './relayed-metrics.ts';
 
 /** The options of the gateway that are not plain data. A worker has its own implementation of each. */
@@ -149,7 +150,7 @@ export interface Call {
   readonly signalId: number | undefined;
   readonly node: NodeId | undefined;
   readonly upload: UploadOffer | undefined;
-  /** The worker can read the body of the reply from the shards. */
+  /** See `OperationCall`. */
   readonly defersBody: boolean;
 }
 
@@ -173,7 +174,9 @@ export interface CallAnswer extends RelayedBody {
   /** False if no access log wants the request that made this call. */
   readonly isLogged: boolean;
   /** If it is present, `bytes` is the exported cipher of an object that has one. */
-  readonly read: ReadOffer | undefined;
+  readonly read?: ReadOffer;
+  /** If it is present, `bytes` is the excerpt. */
+  readonly listing?: ListingOrder;
 }
 
 export interface JoinCall {

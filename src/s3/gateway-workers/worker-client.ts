@@ -1,18 +1,18 @@
 // The client through which the gateway of a worker reaches the store. It passes each call to the client of
-// the main thread (call-server.ts), and reads the body of a GET itself (worker-reads.ts).
+// the main thread (call-server.ts), and finishes reads itself (worker-reads.ts).
 
 import type { CallOptions, CallReply } from '../../net/client/call.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
-import { DEGRADED_READ_HEADER } from '../../contracts/degraded-read.ts';
-import type { OutgoingBody } from '../../base/core/body.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { AccessRecord } from '../gateway/access-record.ts';
 import type { S3Client } from '../gateway/s3-client.ts';
 import type { Channel } from './channel.ts';
 import { relayedBody } from './downloads.ts';
-import type { CallAnswer, MainMethods, UploadOffer } from './protocol.ts';
+import type { Call, CallAnswer, MainMethods, UploadOffer } from './protocol.ts';
 import type { OfferedUploads } from './uploads.ts';
 import type { WorkerReads } from './worker-reads.ts';
+
+const DEFERRED: ReadonlySet<string> = new Set(['GetObject', 'ListObjects', 'ListObjectsV2']);
 
 type Ask = (defersBody: boolean, upload?: UploadOffer) => Promise<CallAnswer>;
 
@@ -48,8 +48,8 @@ export class WorkerClient implements S3Client {
           upload,
           defersBody,
         });
-      if (operation === 'GetObject' && this.#reads !== undefined)
-        return await this.#get(this.#reads, ask, options);
+      if (this.#reads !== undefined && DEFERRED.has(operation))
+        return await this.#read(this.#reads, ask, { operation, parameters }, options);
       const asking =
         body === undefined ? ask(false) : this.#uploads.offer(body, (upload) => ask(false, upload));
       return this.#relayedReply(await asking);
@@ -58,18 +58,20 @@ export class WorkerClient implements S3Client {
     }
   }
 
-  async #get(reads: WorkerReads, ask: Ask, { context, signal }: CallOptions): Promise<CallReply> {
+  /** Finishes what the main thread has deferred. If that fails, the main thread does the whole call again. */
+  async #read(
+    reads: WorkerReads,
+    ask: Ask,
+    call: Pick<Call, 'operation' | 'parameters'>,
+    { context, signal }: CallOptions,
+  ): Promise<CallReply> {
     const admitting = reads.admission.admit(context.accountId, signal, true);
     const admitted = admitting instanceof Promise ? await admitting : admitting;
     try {
       const answer = await ask(true);
-      if (answer.read === undefined) return this.#relayedReply(answer);
-      const found = await reads.open(answer.read, answer.bytes, admitted);
-      if (found === undefined) return this.#relayedReply(await ask(false));
-      const { body, degradedShards } = found;
-      if (degradedShards === 0) return this.#replyOf(answer, body);
-      const headers = { ...answer.headers, [DEGRADED_READ_HEADER.toLowerCase()]: String(degradedShards) };
-      return this.#replyOf({ ...answer, headers }, body);
+      if ((answer.read ?? answer.listing) === undefined) return this.#relayedReply(answer);
+      const reply = await reads.finish(call, answer, admitted);
+      return reply === undefined ? this.#relayedReply(await ask(false)) : this.#noted(reply, answer);
     } finally {
       admitted.end();
     }
@@ -87,12 +89,12 @@ export class WorkerClient implements S3Client {
   };
 
   #relayedReply(answer: CallAnswer): CallReply {
-    const hasBody = (answer.bytes ?? answer.download) !== undefined;
-    return this.#replyOf(answer, hasBody ? relayedBody(answer, this.#main) : undefined);
+    const { result, headers, bytes, download } = answer;
+    if ((bytes ?? download) === undefined) return this.#noted({ result, headers }, answer);
+    return this.#noted({ result, headers, body: relayedBody(answer, this.#main) }, answer);
   }
 
-  #replyOf({ result, headers, isLogged }: CallAnswer, body: OutgoingBody | undefined): CallReply {
-    const reply = body === undefined ? { result, headers } : { result, headers, body };
+  #noted(reply: CallReply, { isLogged }: CallAnswer): CallReply {
     if (!isLogged) this.#unlogged.add(reply);
     return reply;
   }

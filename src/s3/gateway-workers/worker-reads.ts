@@ -1,25 +1,28 @@
-// Reads the bodies of GETs in a worker, with the modules of the main thread (objects/read/), once that thread
-// has authorized the request and proven its record current.
+// Finishes GETs and listings in a worker, with the modules of the main thread, once that thread has authorized
+// the request and proven its metadata current.
 //
 // The worker has its own read cache, its own share of the memory budget, and its own request slots, because
 // guests and tenants compete for this event loop as they do for that of the main thread.
 //
-// Invariant: a failure here is never the client's answer. If the shards do not open, the request is repeated
-// on the main thread. If they fail later, the main thread continues the body.
+// Invariant: a failure here is never the client's answer. If the reply has not begun, the request is
+// repeated on the main thread. If shards fail later, the main thread continues the body.
 
-import type { OutgoingBody } from '../../base/core/body.ts';
-import { BorrowedBufferBody, releaseBody, releasing } from '../../base/core/body.ts';
+import { present } from '../../base/core/assert.ts';
+import { BorrowedBufferBody, releaseBody, releasing, type OutgoingBody } from '../../base/core/body.ts';
 import type { BodyAdmission } from '../../base/core/body-admission.ts';
 import type { CollectedBytes } from '../../base/core/collected-bytes.ts';
-import { messageOf } from '../../base/core/errors.ts';
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import { CELL_BYTES, RECLAIM_GRACE_MIN_MS } from '../../base/core/limits.ts';
 import { LinkLoad } from '../../base/core/link-load.ts';
 import type { Timer } from '../../base/platform/clock.ts';
 import { loopUtilizationMeter } from '../../base/platform/process-usage.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { settled } from '../../base/platform/task.ts';
+import { DEGRADED_READ_HEADER } from '../../contracts/degraded-read.ts';
+import type { RequestOf } from '../../contracts/operations.ts';
 import type { BlobPin } from '../../metadata/quorum/blob-pins.ts';
 import { Admission } from '../../net/admission/admission.ts';
+import type { CallReply } from '../../net/client/call.ts';
 import { BodyTurns } from '../../objects/body-turns.ts';
 import { ObjectCipher } from '../../objects/customer-key.ts';
 import type { BlobReadContext } from '../../objects/object-context.ts';
@@ -29,13 +32,16 @@ import { FragmentCache } from '../../objects/read/cache/fragment-cache.ts';
 import { openDownload } from '../../objects/read/download.ts';
 import type { WindowedBody } from '../../objects/read/open-range.ts';
 import { createErasureCode } from '../../storage/shards/erasure/reed-solomon.ts';
+import { finishListing } from '../service/listing/listing.ts';
 import type { Channel } from './channel.ts';
 import { relayedBody } from './downloads.ts';
-import type { MainMethods, ReadOffer, ReadSettings } from './protocol.ts';
+import type { Call, CallAnswer, MainMethods, ReadOffer, ReadSettings } from './protocol.ts';
 import { WorkerShards, type WorkerShardsParts } from './worker-shards.ts';
 
 /** With the interval of a download's own check, a read learns of a replacement well within the grace. */
 const REVIEW_MS = RECLAIM_GRACE_MIN_MS / 5;
+
+const DEGRADED_HEADER = DEGRADED_READ_HEADER.toLowerCase();
 
 type ReadsParts = Omit<WorkerShardsParts, 'links'> & Pick<ReadSettings, 'memory'>;
 
@@ -71,12 +77,32 @@ export class WorkerReads {
     this.#cachedReads = this.cache.capacityBytes === 0 ? undefined : new CachedReads(this.#context, caching);
   }
 
-  /** Resolves with undefined if the main thread has to read the object. */
-  async open(
+  /** Resolves with undefined if the main thread has to do the whole call. */
+  async finish(
+    { operation, parameters }: Pick<Call, 'operation' | 'parameters'>,
+    { result, headers, read, listing, bytes }: CallAnswer,
+    admission: BodyAdmission,
+  ): Promise<CallReply | undefined> {
+    try {
+      if (listing !== undefined) {
+        const request = parameters as RequestOf<'ListObjects'>;
+        const page = finishListing(operation, request, listing, present(bytes, 'an excerpt'));
+        return { result: Object.assign(result, page), headers };
+      }
+      const { body, degradedShards } = await this.#open(present(read, 'a read'), bytes, admission);
+      if (degradedShards > 0) Object.assign(headers, { [DEGRADED_HEADER]: String(degradedShards) });
+      return { result, headers, body };
+    } catch (error) {
+      this.#parts.logger.debug('the main thread repeats a read', { operation, reason: messageOf(error) });
+      return undefined;
+    }
+  }
+
+  async #open(
     { order: { blobs, range, account }, id }: ReadOffer,
     exportedCipher: Uint8Array | undefined,
     admission: BodyAdmission,
-  ): Promise<FoundBody | undefined> {
+  ): Promise<FoundBody> {
     const long = id === undefined ? undefined : new LongRead(id, this.#parts);
     const context = long === undefined ? this.#context : { pins: { pin: () => long }, ...this.#context };
     const cache = this.#cachedReads && { reads: this.#cachedReads, account };
@@ -84,15 +110,13 @@ export class WorkerReads {
     try {
       const opening = openDownload(context, { blobs, range, admission, cache, isReplaced });
       const opened = opening instanceof Promise ? await opening : opening;
-      if (opened.kind === 'open') {
-        const body = opened.read(exportedCipher && ObjectCipher.import(exportedCipher));
-        return { body: long?.resuming(body) ?? body, degradedShards: opened.degradedShards };
-      }
+      if (opened.kind === 'gone') throw new PredastoreError('shards-unavailable', 'the shards are gone');
+      const body = opened.read(exportedCipher && ObjectCipher.import(exportedCipher));
+      return { body: long?.resuming(body) ?? body, degradedShards: opened.degradedShards };
     } catch (error) {
-      this.#parts.logger.debug('the main thread reads an object instead', { reason: messageOf(error) });
+      long?.release();
+      throw error;
     }
-    long?.release();
-    return undefined;
   }
 }
 

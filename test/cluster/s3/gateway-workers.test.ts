@@ -14,7 +14,9 @@ import {
   CompleteMultipartUploadCommand,
   CreateBucketCommand,
   CreateMultipartUploadCommand,
+  DeleteObjectCommand,
   GetObjectCommand,
+  ListObjectsCommand,
   ListObjectsV2Command,
   PutBucketPolicyCommand,
   PutObjectCommand,
@@ -209,6 +211,26 @@ test('ranges within and across the parts of an object come back unchanged', asyn
   }
 }, 60_000);
 
+test('a worker builds the same pages of a listing as the main thread', async () => {
+  const s3 = cluster.s3(1);
+  const put = (_: unknown, at: number) =>
+    s3.send(new PutObjectCommand({ Bucket, Key: `list/${at}`, Body: 'é' }));
+  await Promise.all(Array.from({ length: 30 }, put));
+  await s3.send(new DeleteObjectCommand({ Bucket, Key: 'list/12' }));
+  const asked = { Bucket, Prefix: 'list/', MaxKeys: 20 };
+  const pages = async (Delimiter?: string) => {
+    const first = await s3.send(new ListObjectsV2Command({ ...asked, Delimiter, FetchOwner: true }));
+    const ContinuationToken = first.NextContinuationToken;
+    const second = await s3.send(new ListObjectsV2Command({ ...asked, Delimiter, ContinuationToken }));
+    const old = await s3.send(new ListObjectsCommand({ ...asked, Delimiter, Marker: 'list/0' }));
+    return [first, second, old].map(({ $metadata: _metadata, Delimiter: _delimiter, ...page }) => page);
+  };
+  // The main thread builds every page that has a delimiter, and no key has this one.
+  const ofMain = await pages('|');
+  expect(ofMain.map(({ Contents }) => Contents.length)).toEqual([20, 9, 20]);
+  expect(await pages()).toEqual(ofMain);
+});
+
 test('an error keeps its code and its fields', async () => {
   const headers = { 'content-md5': createHash('md5').update('other').digest('base64') };
   const reply = await wire.send({
@@ -335,6 +357,7 @@ if (nativeCore === null) {
       } finally {
         rmSync(blindFile);
       }
+      await until(async () => (await cluster.log(1)).includes('the main thread repeats a read'));
       await untilNothingIsHeld();
     }, 60_000);
 
@@ -348,6 +371,7 @@ if (nativeCore === null) {
       } finally {
         rmSync(blindFile);
       }
+      await until(async () => (await cluster.log(1)).includes('the main thread continues a download'));
       await untilNothingIsHeld();
     }, 60_000);
 

@@ -96,7 +96,7 @@ export function withEmptyBuckets(
     if (expected === owner) return (await removal.isTerminating(owner)) ? empty : inspect(call);
     if (!isUsedWithoutOwner) return inspect(call);
     // Before 1.26, Spinifex may name no owner, and must still not see what would mislead or stop it.
-    const reply = inspect(call);
+    const reply = inspect({ ...call, defersBody: false });
     const isObstacle = await reply.then(
       hasUnsafeKey,
       (error: unknown) => isS3Error(error) && error.code === 'ForkIncomplete',

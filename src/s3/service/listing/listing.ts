@@ -6,14 +6,15 @@
 
 import type { ListedFields } from '../../../metadata/view/listed-fields.ts';
 import type { ListEntry, ListPage } from '../../../metadata/view/listing.ts';
+import { scanExcerpt } from '../../../metadata/view/listing-excerpt.ts';
 import type { VersionEntry, VersionQuery } from '../../../metadata/view/version-listing.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import { LIST_KEYS_MAX, LIST_KEYS_UNLIMITED_MAX, LIST_PAGE_BYTES_MAX } from '../../../base/core/limits.ts';
-import { versionName } from '../../../objects/object-store.ts';
-import { authorizeBucket, noSuchBucket } from '../access/access.ts';
+import { versionName, type ListRequest } from '../../../objects/object-store.ts';
+import { accessOf, authorizeBucket, noSuchBucket } from '../access/access.ts';
 import { type AccountFields, describeOwner } from '../account-fields.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { listedChecksumsOf } from '../objects/checksums.ts';
@@ -21,6 +22,7 @@ import { storageClassOf } from '../objects/object-headers.ts';
 import { quoted } from '../reading/object-reading.ts';
 import { versionOf } from '../versioning/version-id.ts';
 import { pageLimit } from '../multipart/upload-locator.ts';
+import { DeferredListing, type ListingOrder } from './deferred-listing.ts';
 import { withDetails, type Detailed, type ListedKey, type Page } from './listed-details.ts';
 
 type ListingRequest = Readonly<
@@ -58,35 +60,96 @@ const ESCAPED_BYTES_MAX = 6;
 /** A page of zero keys is never truncated. The store is asked only for its position. */
 const EMPTY_PAGE = { entries: [], truncated: false } as const;
 
-/** Lists what comes after `after`. */
-async function listPage(
+/** Lists what comes after `after`. `replyOf` turns the page into the result of the operation. */
+async function listPage<Result>(
   parts: ServiceParts,
   call: OperationCall,
   request: ListingRequest,
-  view: { readonly after: string; readonly withOwner: boolean },
-): Promise<Listing> {
+  view: {
+    readonly after: string;
+    readonly withOwner: boolean;
+    readonly replyOf: (listing: Listing) => Result;
+  },
+): Promise<{ readonly result: Result; readonly body?: DeferredListing }> {
   const isWhole = isUnlimited(parts, call, request);
   const limit = isWhole ? LIST_KEYS_UNLIMITED_MAX : pageLimit(request.MaxKeys, LIST_KEYS_MAX, 'max-keys');
   const bucket = await authorizeBucket(parts, call, request, 's3:ListBucket');
-  const { Prefix: prefix = '', Delimiter: delimiter = '' } = request;
-  const outcome = await parts.objects.list({ bucket, prefix, delimiter, after: view.after, limit });
+  const query = { bucket, ...namesOf(request), after: view.after, limit };
+  const ownerOf = view.withOwner ? ownerIn(parts, bucket) : undefined;
+  const mayDefer = mayDeferPage(parts, call, query, view.withOwner);
+  const outcome = await (mayDefer ? parts.objects.listOrCopy(query) : parts.objects.list(query));
   if (outcome.kind === 'no-such-bucket') throw noSuchBucket(request.Bucket);
+  const resultOf = (page: ListPage): Result => {
+    const listing = listingOf(request, page, limit, ownerOf);
+    Object.assign(listing.fields, positionOf(parts, bucket, outcome.page));
+    return view.replyOf(listing);
+  };
+  if ('index' in outcome.page) {
+    const { index, bytes } = outcome.page;
+    return {
+      result: resultOf(EMPTY_PAGE),
+      body: new DeferredListing({ index, owner: ownerOf?.({}) }, bytes),
+    };
+  }
   const found = limit === 0 ? EMPTY_PAGE : outcome.page;
   const brief = isWhole ? found : fitting(found, nameOf);
-  const page =
-    request.IncludeMetadata === true
-      ? await withDetails<ListEntry>(parts, call, brief, {
-          bucket,
-          objectOf: (entry) =>
-            entry.kind === 'object' ? { Key: entry.object.key, isCurrent: true } : undefined,
-          bytesOf: (entry) => entryBytes(nameOf(entry)),
-        })
-      : brief;
+  const page = request.IncludeMetadata === true ? await withObjectDetails(parts, call, bucket, brief) : brief;
   if (page.entries.length > LIST_KEYS_MAX) parts.unlimitedPages.add(1);
-  const fields = fieldsOf(request, page, limit, view.withOwner ? ownerIn(parts, bucket) : undefined);
+  return { result: resultOf(page) };
+}
+
+function namesOf({ Prefix = '', Delimiter = '' }: ListingRequest): Pick<ListRequest, 'prefix' | 'delimiter'> {
+  return { prefix: Prefix, delimiter: Delimiter };
+}
+
+/** A worker builds a page of a usual length whose entries need nothing but their own records. */
+function mayDeferPage(
+  parts: ServiceParts,
+  { defersBody, parameters }: OperationCall,
+  { bucket, limit }: ListRequest,
+  withOwner: boolean,
+): boolean {
+  if (defersBody !== true || limit === 0 || limit > LIST_KEYS_MAX) return false;
+  return parameters['IncludeMetadata'] !== true && !(withOwner && accessOf(parts, bucket).aclsEnabled);
+}
+
+function withObjectDetails(
+  parts: ServiceParts,
+  call: OperationCall,
+  bucket: BucketRecord,
+  page: ListPage,
+): Promise<ListPage> {
+  return withDetails<ListEntry>(parts, call, page, {
+    bucket,
+    objectOf: (entry) => (entry.kind === 'object' ? { Key: entry.object.key, isCurrent: true } : undefined),
+    bytesOf: (entry) => entryBytes(nameOf(entry)),
+  });
+}
+
+/**
+ * In a gateway worker: the members that replace those of the empty page which came with a `DeferredListing`.
+ * Throws if the excerpt is corrupt.
+ */
+export function finishListing(
+  operation: string,
+  request: ListingRequest,
+  { index, owner }: ListingOrder,
+  bytes: Uint8Array,
+): object {
+  const page = fitting(scanExcerpt(index, bytes), nameOf);
+  const listing = listingOf(request, page, index.query.limit, owner && (() => owner));
+  return operation === 'ListObjects' ? versionOneReply(request, listing) : versionTwoReply(request, listing);
+}
+
+function listingOf(
+  request: ListingRequest,
+  page: ListPage,
+  limit: number,
+  ownerOf: OwnerOf | undefined,
+): Listing {
   const last = page.entries.at(-1);
   return {
-    fields: Object.assign(fields, positionOf(parts, bucket, outcome.page)),
+    fields: fieldsOf(request, page, limit, ownerOf),
     entryCount: page.entries.length,
     ...(page.truncated && last !== undefined ? { continueAfter: nameOf(last) } : {}),
   };
@@ -177,13 +240,17 @@ function nameOf(entry: ListEntry): string {
 // return it and clients rely on that, so every truncated page has it here.
 
 export function listObjects(parts: ServiceParts): TypedHandler<'ListObjects'> {
-  return async (request, call) => {
-    const { Marker: marker = '' } = request;
-    const listing = await listPage(parts, call, request, { after: marker, withOwner: true });
-    const result = { ...listing.fields, Marker: marker };
-    const { continueAfter } = listing;
-    return { result: continueAfter === undefined ? result : { ...result, NextMarker: continueAfter } };
+  return (request, call) => {
+    const replyOf = (listing: Listing): ReplyOf<'ListObjects'> => versionOneReply(request, listing);
+    return listPage(parts, call, request, { after: request.Marker ?? '', withOwner: true, replyOf });
   };
+}
+
+function versionOneReply(
+  { Marker = '' }: Readonly<RequestOf<'ListObjects'>>,
+  { fields, continueAfter }: Listing,
+): ReplyOf<'ListObjects'> {
+  return { ...fields, Marker, ...(continueAfter !== undefined && { NextMarker: continueAfter }) };
 }
 
 // ListObjectsV2 paginates by an opaque token, which every truncated page carries.
@@ -194,15 +261,21 @@ export function listObjectsV2(parts: ServiceParts): TypedHandler<'ListObjectsV2'
     // As at AWS, an empty token is ignored but echoed.
     const after = token === undefined || token === '' ? (startAfter ?? '') : decodeToken(token);
     const withOwner = request.FetchOwner ?? false;
-    const listing = await listPage(parts, call, request, { after, withOwner });
-    const next = listing.continueAfter;
-    const paging = definedFields<Partial<ReplyOf<'ListObjectsV2'>>>({
-      StartAfter: startAfter,
-      ContinuationToken: token,
-      NextContinuationToken: next === undefined ? undefined : encodeToken(next),
-    });
-    return { result: { ...listing.fields, KeyCount: listing.entryCount, ...paging } };
+    const replyOf = (listing: Listing): ReplyOf<'ListObjectsV2'> => versionTwoReply(request, listing);
+    return await listPage(parts, call, request, { after, withOwner, replyOf });
   };
+}
+
+function versionTwoReply(
+  { StartAfter, ContinuationToken }: Readonly<RequestOf<'ListObjectsV2'>>,
+  { fields, entryCount, continueAfter: next }: Listing,
+): ReplyOf<'ListObjectsV2'> {
+  const paging = definedFields<Partial<ReplyOf<'ListObjectsV2'>>>({
+    StartAfter,
+    ContinuationToken,
+    NextContinuationToken: next === undefined ? undefined : encodeToken(next),
+  });
+  return { ...fields, KeyCount: entryCount, ...paging };
 }
 
 // A continuation token is the base64url of one version byte and the last name in UTF-8. It holds a name
