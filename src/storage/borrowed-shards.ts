@@ -36,7 +36,9 @@ import type { ShardGetOutcome } from './shards/shard-client.ts';
 /** Compaction and the removal of a disk wait for a loan, so it is short. */
 const LOAN_MS = 1_000;
 const LOANS_MAX = 4_096;
-/** Only what the kernel confirms to be cached is read without the pool, because nothing guards this thread. */
+/**
+ * Only what the kernel confirms to be cached is read without the pool, because nothing guards this thread.
+ */
 const BLOCKING_BYTES_MAX = 1;
 
 /** A `ShardLoan` as it crosses threads. */

@@ -43,7 +43,9 @@ export class BufferPool {
     return block.bytes.subarray(0, lengthBytes);
   }
 
-  /** Like `take`, for memory that moves to another thread. The pool forgets it, and nothing else shares it. */
+  /**
+   * Like `take`, for memory that moves to another thread. The pool forgets it, and nothing else shares it.
+   */
   takeAway(lengthBytes: number): Buffer {
     if (lengthBytes < POOLED_BYTES_MIN) return Buffer.allocUnsafeSlow(lengthBytes);
     const bytes = this.take(lengthBytes);

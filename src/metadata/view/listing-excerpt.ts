@@ -1,7 +1,8 @@
 // Copies the part of the view that one page of a listing needs, so that another thread can scan it.
 //
 // Copying groups of rows costs a small fraction of decoding them. The copy is exact for the position at which
-// it was made, so the other thread needs no access to LMDB, whose file may be replaced or compacted meanwhile.
+// it was made, so the other thread needs no access to LMDB, whose file may be replaced or compacted
+// meanwhile.
 //
 // Invariant: a scan of an excerpt returns the page that a scan of the view would, or throws. The chain of the
 // groups shows that none is missing (../rows/row-groups.ts).

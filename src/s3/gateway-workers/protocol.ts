@@ -249,7 +249,10 @@ export interface WorkerMethods extends PoolMethods {
   setState(state: NodeState): void;
   setHeld(isHeld: boolean): void;
   setFailover(isOn: boolean): void;
-  /** Empties the buffer pool of the thread, and starts a garbage collection. Near the limit the cache goes too. */
+  /**
+   * Empties the buffer pool of the thread, and starts a garbage collection. Near the limit the cache goes
+   * too.
+   */
   releaseMemory(isNearLimit: boolean): void;
   notePeer(event: PeerEvent): void;
   /** Resolves with whether the running requests ended within the limit. */

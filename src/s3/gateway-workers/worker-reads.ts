@@ -1,5 +1,5 @@
-// Finishes GETs and listings in a worker, with the modules of the main thread, once that thread has authorized
-// the request and proven its metadata current.
+// Finishes GETs and listings in a worker, with the modules of the main thread, once that thread has
+// authorized the request and proven its metadata current.
 //
 // The worker has its own read cache, its own share of the memory budget, and its own request slots, because
 // guests and tenants compete for this event loop as they do for that of the main thread.

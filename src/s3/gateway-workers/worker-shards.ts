@@ -22,8 +22,8 @@ import { relayedBody } from './downloads.ts';
 import type { MainMethods, Peer, PeerEvent, ReadSettings } from './protocol.ts';
 
 /**
- * A node keeps TRANSPORT_CONNECTIONS_PER_PEER_MAX connections of a peer, and some of them may be dead. Further
- * workers read the shards of other nodes through the main thread.
+ * A node keeps TRANSPORT_CONNECTIONS_PER_PEER_MAX connections of a peer, and some of them may be dead.
+ * Further workers read the shards of other nodes through the main thread.
  */
 const DIALLING_WORKERS_MAX = 4;
 

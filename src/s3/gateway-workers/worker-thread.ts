@@ -52,7 +52,9 @@ export class WorkerThread {
     });
   }
 
-  /** Ends the thread once its event loop stands still. Pings are counted, so a pause of the process is one. */
+  /**
+   * Ends the thread once its event loop stands still. Pings are counted, so a pause of the process is one.
+   */
   watch(clock: Clock): void {
     let missed = 0;
     const ping = (): void => {

@@ -56,8 +56,8 @@ export interface OperationCall {
   /** Reserves memory for the bodies that the handler moves. Absent for the requests of operators. */
   readonly admission?: BodyAdmission | undefined;
   /**
-   * The caller is a gateway worker, which takes a `DeferredRead` or a `DeferredListing` as a body and does the
-   * rest. A wrapper that needs the bytes of the reply, or the entries of a listing, must turn this off.
+   * The caller is a gateway worker, which takes a `DeferredRead` or a `DeferredListing` as a body and does
+   * the rest. A wrapper that needs the bytes of the reply, or the entries of a listing, must turn this off.
    */
   readonly defersBody?: boolean | undefined;
   /** Fires when the caller is known to be gone. */
