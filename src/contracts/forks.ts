@@ -16,7 +16,10 @@ export const forkFields = fields(
     objects: count,
     bytes: count,
   },
-  {},
+  {
+    /** How many lost objects were left out. Absent: none. */
+    lost: count,
+  },
 );
 
 export type ForkRecord = TypeOf<typeof forkFields>;

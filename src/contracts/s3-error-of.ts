@@ -5,6 +5,7 @@ import {
   errorCodeOf,
   isDigestMismatch,
   messageOf,
+  UnreadableError,
   type DigestMismatchError,
   type ErrorCode,
 } from '../base/core/errors.ts';
@@ -61,11 +62,20 @@ const RETRY_AFTER_S = '1';
 export function s3ErrorOf(error: unknown): S3Error {
   if (isS3Error(error)) return error;
   if (isDigestMismatch(error)) return digestErrorOf(error);
+  if (error instanceof UnreadableError) {
+    const detail = { headers: { 'Retry-After': RETRY_AFTER_S }, fields: { ObjectState: error.state } };
+    return new S3Error('ServiceUnavailable', error.message, detail, error);
+  }
   const internal = errorCodeOf(error);
   const code = S3_CODE_OF[internal];
   const words = SENDER_CODES.has(internal) ? messageOf(error) : undefined;
   const busy = code === 'ServiceUnavailable' || code === 'SlowDown';
   return new S3Error(code, words, busy ? { headers: { 'Retry-After': RETRY_AFTER_S } } : {}, error);
+}
+
+/** Whether a 503 concerns only the data of one object. The request has changed nothing then. */
+export function isOfUnreadableObject({ fields }: S3Error): boolean {
+  return fields['ObjectState'] !== undefined;
 }
 
 /** Names the digest and both values, which show on which side the bytes were damaged. */

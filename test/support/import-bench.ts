@@ -53,7 +53,10 @@ export function useImportBench() {
     [metadata, objectStore, sessions] = [stored.metadata, objects, { metadataEpoch: '' }];
     const buckets = createBucketStore({ metadata, clock: systemClock, random: systemRandom });
     damage = { faults: new Map(), isCounted: true, reports: undefined };
-    stored.context.recordProbe = { faultOf: async ({ blobs }) => damage.faults.get(blobs[0].write) };
+    stored.context.recordProbe = {
+      mayLackShards: () => false,
+      faultOf: async ({ blobs }) => damage.faults.get(blobs[0].write),
+    };
     const counts = async () => [{ isComplete: damage.faults.size === 0 || !damage.isCounted, buckets: {} }];
     const records = () => ({ get: () => undefined });
     damage.reports = new LossReports({

@@ -67,6 +67,20 @@ export class ContentionError extends PredastoreError {
   }
 }
 
+/** The bytes of one object cannot be read. `unavailable`: a node or a disk may still bring them back. */
+export class UnreadableError extends PredastoreError {
+  readonly state: 'lost' | 'unavailable';
+
+  /** Clients see the message. */
+  constructor(
+    state: UnreadableError['state'],
+    message = `The data of the object is ${state}. "predastore lost list" has the details.`,
+  ) {
+    super('shards-unavailable', message);
+    this.state = state;
+  }
+}
+
 /** The digest of a body differs from the one that its sender declared. */
 export class DigestMismatchError extends PredastoreError {
   readonly algorithm: string;

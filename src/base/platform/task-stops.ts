@@ -29,6 +29,7 @@ export const TASK_STOPS = {
   'scheduling repair sweeps': THROWS,
   'repairing from the journal': { ...RETRIES, 'repair-failing': 'Shards cannot be rebuilt.' },
   'the count of lost objects': RETRIES,
+  'announcing missing shards': RETRIES,
   'searching for objects without their KMS secret': RETRIES,
   scrubbing: {
     ...RETRIES,

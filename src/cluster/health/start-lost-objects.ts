@@ -6,6 +6,7 @@ import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import { storageNodes } from '../../contracts/config/config.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { NodeId } from '../../base/core/ids.ts';
+import { LackingNodes } from './lacking-nodes.ts';
 import { askOverBus } from './observe.ts';
 import { PeerLosses } from './peer-losses.ts';
 import { recordFaultOf } from '../../objects/maintenance/lost/find-unreadable.ts';
@@ -80,7 +81,12 @@ export function startLostObjects(plan: LostObjectsPlan, { clock, random, logger 
     count.lacksSecrets = isMissing;
     maintenance.ask('repair');
   });
-  if (objects.recordProbe !== undefined) objects.recordProbe.faultOf = recordProbeOf(parts);
+  const isLacking = (): boolean => maintenance.mayLackShards;
+  const lacking = new LackingNodes({ self: plan.self, connection: bus.control, clock, logger, isLacking });
+  if (objects.recordProbe !== undefined) {
+    objects.recordProbe.faultOf = recordProbeOf(parts);
+    objects.recordProbe.mayLackShards = (node) => lacking.has(node);
+  }
   const peers = new PeerLosses({
     connection: bus.control,
     clock,
@@ -97,11 +103,11 @@ export function startLostObjects(plan: LostObjectsPlan, { clock, random, logger 
       counts: async () => (await Promise.all([peers.collect(), unusableKeys.count()])).flat(),
       needsUnusableKey: (record) => unusableKeys.encrypt(record),
     }),
-    stop: () => {
+    stop: async () => {
       serving.unsubscribe();
       count.stop();
       unusableKeys.stop();
-      return search.stop();
+      await Promise.all([search.stop(), lacking.stop()]);
     },
     admin: {
       AdminListLost: (request) => listLost(parts, request),

@@ -37,7 +37,7 @@ const unreadable = {
     'Names or numbers of the newest snapshots that show it; absent if none does.',
   ).optional(),
   snapshot_count: counter('All snapshots that show it; absent if none does.').optional(),
-  size: counter('Its bytes.'),
+  size: counter('Its bytes; 0 if they are unknown, because a snapshot has lost its record too.'),
   lost_bytes: counter('Bytes of its lost parts; an object that was not uploaded in parts has one.'),
   partly_readable: flag('Some of its parts or data shards are left, or its shards are corrupt in places.'),
   waiting_for: list(

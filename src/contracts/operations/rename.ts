@@ -2,7 +2,7 @@
 
 import { OBJECT_SIZE_HEADER } from '../access-log.ts';
 import { operation } from '../declaration.ts';
-import { ifMatch, ofObject, requestCharged } from '../members.ts';
+import { ifMatch, KMS_ERRORS, ofObject, requestCharged } from '../members.ts';
 import { text } from '../shape.ts';
 import { OBJECT_ERRORS } from './shared.ts';
 
@@ -22,6 +22,7 @@ export const renameObject = operation('RenameObject', {
   replyHeaders: [OBJECT_SIZE_HEADER],
   errors: [
     ...OBJECT_ERRORS,
+    ...KMS_ERRORS,
     'ConditionalRequestConflict',
     'IdempotencyParameterMismatch',
     'InsufficientStorage',

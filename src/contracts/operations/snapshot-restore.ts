@@ -25,6 +25,12 @@ const paging = {
     .optional(),
   ContinuationToken: continuationToken.query('continuation-token').optional(),
 } as const;
+const keyErrors = (about: string) =>
+  list(
+    RESTORE_KEYS_MAX,
+    object({ Key: key, Code: text(64, 'S3 error code.'), Message: text(RESTORE_MESSAGE_MAX, 'The cause.') }),
+    about,
+  ).wrapping('Error');
 const nextToken = text(32_768, 'Send it with the next call. Absent: the work is complete.').optional();
 
 export const restoreSnapshot = operation('RestoreSnapshot', {
@@ -61,16 +67,16 @@ export const restoreSnapshot = operation('RestoreSnapshot', {
       object({ Key: key }),
       'Keys that were deleted because the snapshot lacks them.',
     ).wrapping('Object'),
-    Errors: list(
-      RESTORE_KEYS_MAX,
-      object({
-        Key: key,
-        Code: text(64, 'S3 error code.'),
-        Message: text(RESTORE_MESSAGE_MAX, 'The cause.'),
-      }),
-      'Keys that were left as they are, although they differ from the snapshot.',
-    ).wrapping('Error'),
+    Errors: keyErrors('Keys that were left as they are, although they differ from the snapshot.'),
     Unchanged: integer(RESTORE_KEYS_MAX, 'Changed keys that already equal the snapshot again.'),
+    LocksNotRestored: integer(
+      RESTORE_KEYS_MAX,
+      'Restored or unchanged keys whose retention or legal hold is not that of the snapshot. Absent: none.',
+    ).optional(),
+    AclsNotRestored: integer(
+      RESTORE_KEYS_MAX,
+      'Restored or unchanged keys whose ACL of the snapshot the bucket does not permit now. Absent: none.',
+    ).optional(),
     Hold: hold,
     EncodingType: echoedEncoding,
     ContinuationToken: nextToken,
@@ -110,7 +116,12 @@ export const forkBucket = operation('ForkBucket', {
       'The source bucket is deleted. A fork inherits its default encryption only before that.',
     ),
     WasComplete: flag('An earlier call had completed the fork, and this one changed nothing.'),
+    Errors: keyErrors(
+      'Keys that this call has left out, because their objects are lost. Over HTTP they are always percent-encoded. Absent: none.',
+    ).optional(),
+    Lost: integer(COUNT, 'Lost objects that all calls have left out so far. Absent: none.').optional(),
     Hold: hold,
+    EncodingType: echoedEncoding,
     ContinuationToken: nextToken,
   },
 });

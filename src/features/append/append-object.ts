@@ -11,6 +11,7 @@
 
 import { assert, present } from '../../base/core/assert.ts';
 import type { IncomingBody } from '../../base/core/body.ts';
+import { UnreadableError } from '../../base/core/errors.ts';
 import { MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
 import { haveSameOrigins } from '../../contracts/blob-origin.ts';
 import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
@@ -130,7 +131,8 @@ async function write(context: ObjectContext, request: AppendInput, work: Work): 
   const committing = merges ? context.turns.run([`${request.bucket.id}\0${request.key}`], run) : run();
   // After any other failure the commit may have taken place. The shards are left to the orphan collector.
   const outcome = await committing.catch((error: unknown) => {
-    if (isQuotaRefusal(error) || isS3Error(error)) dropBlobs(context, written);
+    if (isQuotaRefusal(error) || isS3Error(error) || error instanceof UnreadableError)
+      dropBlobs(context, written);
     throw error;
   });
   // In a deleted bucket the record existed for a moment, so the reclaim queue has its last blob.

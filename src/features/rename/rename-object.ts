@@ -16,6 +16,7 @@ import { withCaller } from '../../objects/commit/commit-note.ts';
 import { versioningOf } from '../../objects/commit/next-version.ts';
 import { countsRemovedNode, withoutRemovedNodes } from '../../objects/commit/removed-nodes.ts';
 import { retryWhileRaced } from '../../objects/commit/retry-commit.ts';
+import { requireReadableBlobs } from '../../objects/commit/readable-blobs.ts';
 import { commitMoveWithinQuota } from '../../objects/commit/within-quota.ts';
 import { evaluateReadConditions, unconditional } from '../../objects/conditions.ts';
 import type { ObjectContext } from '../../objects/object-context.ts';
@@ -76,6 +77,7 @@ async function tryToRename(context: ObjectContext, request: RenameRequest): Prom
   if (otherKey !== undefined) return { kind: 'ambiguous', otherKey };
   const failed = failedPrecondition(request, source.record, target?.record);
   if (failed !== undefined) return failed;
+  await requireReadable(context, source.record, target !== undefined);
   const found = target === undefined ? 'absent' : { revision: target.revision };
   const decision = {
     source,
@@ -85,6 +87,16 @@ async function tryToRename(context: ObjectContext, request: RenameRequest): Prom
   return commitMoveWithinQuota(context, request, request.source.key, () =>
     commit(context, request, decision),
   );
+}
+
+/** An object under a disabled or deleted KMS key may get a free name, but must not replace a readable one. */
+async function requireReadable(
+  context: ObjectContext,
+  source: ObjectRecord,
+  replaces: boolean,
+): Promise<void> {
+  await requireReadableBlobs(context, source);
+  if (replaces && source.kms !== undefined) await context.kmsSecrets.secretOf(source.kms);
 }
 
 /**

@@ -105,7 +105,8 @@ function recordIn(tables: ViewTables, table: Table, rowKey: Buffer, row: Buffer)
 }
 
 function decoded(tables: ViewTables, subject: string, payload: Buffer): ScannedRecord | undefined {
-  if (markIn(payload) !== undefined) return undefined;
+  const mark = markIn(payload);
+  if (mark !== undefined) return mark === 'lost' ? { subject, blobs: [] } : undefined;
   const upload = uploadIdOfPart(subject);
   if (upload === undefined) {
     const { blobs, storageClass } = decodeObject(payload);

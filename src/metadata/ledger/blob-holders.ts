@@ -1,12 +1,13 @@
 // Pages through the records that name blobs, and says whose each record is: its bucket, its key, and its
-// upload or the snapshots that show it. A page can be continued on another node.
+// upload or the snapshots that show it. A page can be continued on another node. A record that a snapshot has
+// lost appears as LOST_RECORD.
 
 import type { BlobRecord, ObjectRecord, PartRecord } from '../../contracts/records.ts';
 import { assert } from '../../base/core/assert.ts';
 import type { Versioned } from '../records/commits.ts';
 import { namingRecord } from '../records/record-codec.ts';
 import { markIn } from '../rows/retained-rows.ts';
-import { liveNumbers, retainedAt } from '../snapshots/snapshot-lookup.ts';
+import { liveNumbers, LOST_RECORD, retainedAt } from '../snapshots/snapshot-lookup.ts';
 import { parseSubject } from '../subjects.ts';
 import { storedRow, subjectOfRow } from '../rows/stored-row.ts';
 import {
@@ -50,7 +51,10 @@ export interface HolderPage {
 }
 
 /** Pages may be empty. */
-export function holderPage(view: ReadView, { bucketIds, from, limit }: HolderQuery): HolderPage {
+export function holderPage(
+  view: ReadView & { readonly damage: string | undefined },
+  { bucketIds, from, limit }: HolderQuery,
+): HolderPage {
   const bounds = bucketIds?.toSorted().map((id) => [`${id}\x00`, `${id}\x01`]) ?? [['\x00', '\xff']];
   for (const [index, table] of BLOB_TABLES.entries()) {
     const position = (rowKey: Buffer): Buffer => Buffer.concat([Buffer.of(index), rowKey]);
@@ -67,7 +71,9 @@ export function holderPage(view: ReadView, { bucketIds, from, limit }: HolderQue
           read: () =>
             view.read((tables) => {
               const row = tables[table].getBinary(rowKey);
-              return row && holderAt(tables, subjectOfRow(table, rowKey, storedRecord(row)));
+              const holder = row && holderAt(tables, subjectOfRow(table, rowKey, storedRecord(row)));
+              // Other nodes may have the record that a damaged view has lost.
+              return holder?.record === LOST_RECORD && view.damage !== undefined ? undefined : holder;
             }),
         }));
         return { rows, next: position(Buffer.concat([lastKey, Buffer.of(0)])) };
@@ -79,9 +85,9 @@ export function holderPage(view: ReadView, { bucketIds, from, limit }: HolderQue
 
 /** Undefined if there is no such record, or if only deleted snapshots have retained it. */
 export function holderAt(tables: ViewTables, subject: string): BlobHolder | undefined {
-  const row = storedRow(tables, subject);
-  if (row === undefined || markIn(storedRecord(row)) !== undefined) return undefined;
-  const { record, revision } = decodedRow(row, (payload) => namingRecord(subject, payload));
+  const held = heldAt(tables, subject);
+  if (held === undefined) return undefined;
+  const { record, revision } = held;
   const name = parseSubject(subject);
   if (name.kind === 'part') {
     const { bucketId, uploadId } = name;
@@ -97,6 +103,13 @@ export function holderAt(tables: ViewTables, subject: string): BlobHolder | unde
   const snapshots = kind === 'version' ? [] : snapshotsOf(tables, bucketId, key, number);
   if (kind === 'retained' && snapshots.length === 0) return undefined;
   return { kind, subject, bucketId, key: key.toString(), snapshots, record, revision };
+}
+
+function heldAt(tables: ViewTables, subject: string): Versioned<ObjectRecord | PartRecord> | undefined {
+  const row = storedRow(tables, subject);
+  const mark = row && markIn(storedRecord(row));
+  if (row === undefined || mark === 'absent') return undefined;
+  return decodedRow(row, (payload) => (mark === 'lost' ? LOST_RECORD : namingRecord(subject, payload)));
 }
 
 /** The snapshots that read a key from the retained row with this number; `Infinity`: from the live record. */

@@ -75,8 +75,8 @@ function* retainedRows(view: Source, { bucketId, key }: ViewedKey): Generator<Bu
   for (const { number, isAbsent } of view.read((tables) => retainedAt(tables, bucketId, key))) {
     if (isAbsent) continue;
     // The collector may have removed the row since the index was read.
-    const row = view.read((tables) => readable(() => retainedRow(tables, bucketId, number, key)));
-    if (row !== undefined) yield row;
+    const found = view.read((tables) => readable(() => retainedRow(tables, bucketId, number, key)));
+    if (found !== undefined && found.isLost !== true) yield found.row;
   }
 }
 

@@ -76,7 +76,8 @@ class SnapshotListing {
     if (index !== undefined) tables.retainedKeys.verify(index);
     const entry = index && entriesIn(bytesOf(index[1])).find(({ number }) => number >= this.#snapshot);
     if (entry?.isAbsent === true) return undefined;
-    if (entry) return () => latin1Of(retainedRow(tables, this.#query.bucketId, entry.number, bytesOf(key)));
+    if (entry)
+      return () => latin1Of(retainedRow(tables, this.#query.bucketId, entry.number, bytesOf(key)).row);
     if (live === undefined) return undefined;
     tables.objects.verify(live);
     return () => live[1];

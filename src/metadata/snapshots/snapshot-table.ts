@@ -12,7 +12,7 @@ import type { LastPolicyRecord } from '../../contracts/snapshot-buckets.ts';
 import { SNAPSHOT_NUMBER_MAX, type SnapshotRecord, type StoredSnapshot } from '../../contracts/snapshots.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { assert } from '../../base/core/assert.ts';
-import { PredastoreError } from '../../base/core/errors.ts';
+import { PredastoreError, UnreadableError } from '../../base/core/errors.ts';
 import { METADATA_RETRY_TIMEOUT_MS } from '../../base/core/limits.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
@@ -182,7 +182,7 @@ export class SnapshotTable {
 
   /**
    * The record of a key in a snapshot. A key whose current version was a delete marker is absent. The
-   * revision changes whenever the blobs do.
+   * revision changes whenever the blobs do. Rejects with an `UnreadableError` if the record was lost.
    */
   async object(address: SnapshotAddress): Promise<Versioned<ObjectRecord> | undefined | Gone> {
     const { barrier, catchUp } = this.#parts;
@@ -194,13 +194,13 @@ export class SnapshotTable {
       await catchUp();
       found = this.#locate(address);
     }
-    return typeof found === 'object' ? decodedRow(found.row, decodeObject) : found;
+    return typeof found === 'object' ? this.#recordIn(found) : found;
   }
 
   /** Like `object`, but from the rows as they are now. Undefined also if the snapshot is gone. */
   peek(address: SnapshotAddress): Versioned<ObjectRecord> | undefined {
     const found = this.#locate(address);
-    return typeof found === 'object' ? decodedRow(found.row, decodeObject) : undefined;
+    return typeof found === 'object' ? this.#recordIn(found) : undefined;
   }
 
   /**
@@ -244,6 +244,12 @@ export class SnapshotTable {
     if (this.viewed(snapshot) === undefined) return false;
     if (!view.read((tables) => covers(tables, snapshot, bucketId))) await catchUp();
     return true;
+  }
+
+  #recordIn({ row, isLost }: Located): Versioned<ObjectRecord> {
+    if (isLost !== true) return decodedRow(row, decodeObject);
+    if (this.#parts.view.damage === undefined) throw new UnreadableError('lost');
+    throw new PredastoreError('metadata-corrupt', 'this view has lost a record that other nodes may have');
   }
 
   #locate({ snapshot, bucketId, key }: SnapshotAddress): Located | undefined | Gone {

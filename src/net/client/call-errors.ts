@@ -1,5 +1,6 @@
 // The errors that the store adds to those of a node: a cancelled call, and a write whose outcome is unknown.
 
+import { isOfUnreadableObject } from '../../contracts/s3-error-of.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { isUnapplied } from './failover.ts';
 
@@ -21,7 +22,7 @@ export function cancellationOf({ signal, closed }: Endings): S3Error | undefined
 
 /** Whether an attempt of a write that failed with `error` may have taken effect, or still may. */
 export function mayHaveApplied(error: S3Error): boolean {
-  if (isUnapplied(error) || REFUSALS.has(error.code)) return false;
+  if (isUnapplied(error) || REFUSALS.has(error.code) || isOfUnreadableObject(error)) return false;
   // `OperationAborted` means that an earlier request with this idempotency key still runs.
   return error.status >= 500 || error.code === 'RequestTimeout' || error.code === 'OperationAborted';
 }

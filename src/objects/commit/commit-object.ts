@@ -21,6 +21,7 @@ import { addressOf, isLive, lookUpVersion } from '../read/find-record.ts';
 import { hasGivenId, nextVersion, replicated, versioningOf, type NextVersion } from './next-version.ts';
 import { repairPartialBatch, withdrawVersion } from './withdraw-version.ts';
 import { countsRemovedNode, withoutRemovedNodes, type ShardsNeeded } from './removed-nodes.ts';
+import { requireReadableBlobs } from './readable-blobs.ts';
 import { withBytesOf } from './lost-version.ts';
 import { replaceRecord } from './revise-object.ts';
 import { retryWhileRaced } from './retry-commit.ts';
@@ -38,7 +39,7 @@ export interface CommitTarget extends QuotaTarget, Requested {
   readonly requestId: string;
   /** Describes the event when the record alone does not. */
   readonly note?: EventNote | undefined;
-  /** Default: `floor`. */
+  /** Present if the record takes over the blobs of another object. Default: `floor`. */
   readonly shardsNeeded?: ShardsNeeded;
 }
 
@@ -90,7 +91,7 @@ export function checkPreconditionsOn(
 
 /**
  * Fails with `quota-exceeded` if the record does not fit, and with `shards-unavailable` if too many of its
- * shards are on removed nodes. Nothing was written then.
+ * shards are on removed nodes, or if it takes over blobs that cannot be read. Nothing was written then.
  */
 export function tryCommit(
   context: ObjectContext,
@@ -103,6 +104,19 @@ export function tryCommit(
     'a write with preconditions is a compare-and-set',
   );
   const record = withoutRemovedNodes(context, proposed, target.shardsNeeded);
+  const takesBlobs = target.shardsNeeded !== undefined || target.completes !== undefined;
+  const checking = takesBlobs ? requireReadableBlobs(context, record) : undefined;
+  return checking === undefined
+    ? storeWithinQuota(context, target, record, basis)
+    : checking.then(() => storeWithinQuota(context, target, record, basis));
+}
+
+function storeWithinQuota(
+  context: ObjectContext,
+  target: CommitTarget,
+  record: ObjectRecord,
+  basis: CommitBasis,
+): Promise<CommitResult> {
   const { completes } = target;
   const commit = (): Promise<CommitResult> => storeRecord(context, target, record, basis);
   if (completes === undefined) return commitObjectWithinQuota(context, target, record, commit);

@@ -15,8 +15,8 @@ import { classLayoutsOf, wantedLayout } from '../../storage/placement/wanted-lay
 type Context = Pick<BlobContext, 'rules' | 'ring'>;
 
 /**
- * What the blobs of a record need. Only new bytes need the write floor. A fork or a restore names a lost blob
- * as its snapshot does, so that one lost object does not stop it.
+ * What the blobs of a record need. Only new bytes need the write floor. With `none`, readable-blobs.ts
+ * decides, which also finds the shards that other nodes have taken over.
  */
 export type ShardsNeeded = 'floor' | 'readable' | 'none';
 

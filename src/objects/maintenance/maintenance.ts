@@ -131,6 +131,13 @@ export class Maintenance {
     return { isComplete: !isInDoubt || this.disabled.includes('repair'), buckets: {} };
   }
 
+  /** Whether a shard of this node is missing or corrupt, or no sweep has looked yet. */
+  get mayLackShards(): boolean {
+    const { completedPass, missing } = this.#sweep.report;
+    const isUnchecked = completedPass === 0 && !this.disabled.includes('repair');
+    return isUnchecked || missing > 0 || this.damagedWrites.length > 0;
+  }
+
   /** The writes with a shard that a reader or scrubbing has reported, and that could not be rebuilt. */
   get damagedWrites(): readonly WriteId[] {
     return this.#queue.damagedWrites;

@@ -5,7 +5,7 @@
 //   2. Before a user's read fails for too few shards, it waits once for new probes of the object's nodes.
 //      Background work does not, because its wait would delay the objects that can be read now.
 
-import { errorCodeOf, errorOf, PredastoreError } from '../../base/core/errors.ts';
+import { errorCodeOf, errorOf, UnreadableError } from '../../base/core/errors.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { Versioned } from '../../metadata/records/commits.ts';
 import type { ShardClient } from '../../storage/shards/shard-client.ts';
@@ -37,7 +37,7 @@ export class ReadAttempts {
     this.#goneRevision = revision;
     this.#goneCount += 1;
     if ((isUnchanged && !this.#mayRecheck) || this.#goneCount === READ_TRIES_MAX)
-      throw new PredastoreError('shards-unavailable', `the shards of ${what} cannot be found`);
+      throw new UnreadableError('unavailable', `the shards of ${what} cannot be found`);
     // The object was not replaced, so a shard is lost. Nodes that were down may have enough others.
     if (isUnchanged) await this.#recheck(record);
   }

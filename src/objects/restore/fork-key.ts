@@ -4,10 +4,12 @@
 //   - The commit expects the stream to have no message for the key. A fork is complete only when it has every
 //     key, so the stream refuses the commit even if a client has deleted the key since. Before the next try,
 //     the writer's view has that deletion and therefore the completion, and the condition fails. If
-//     truncation has removed the key's messages, it has also removed the writer's guard.
+//     truncation has removed the key's messages, it has also removed the writer's guard. A key that
+//     the fork has left out as lost is the exception, as long as no client has written it.
 //   - DeleteBucket abandons the fork and revokes all guards before it removes anything
 //     (buckets/stored-buckets.ts).
 
+import { UnreadableError } from '../../base/core/errors.ts';
 import { assert } from '../../base/core/assert.ts';
 import { tryCommit } from '../commit/commit-object.ts';
 import { retryWhileRaced } from '../commit/retry-commit.ts';
@@ -42,6 +44,12 @@ export async function forkKey(context: ObjectContext, request: ForkKeyRequest): 
     const ending = await tryCommit(context, { ...target, shardsNeeded: 'none' }, record, {
       kind: 'go',
       expected: 'absent',
+    }).catch(async (error: unknown) => {
+      if (!(error instanceof UnreadableError)) throw error;
+      // The fork leaves a lost object out permanently, so its shards must not merely have moved.
+      await metadata.snapshots.object(address);
+      if (condition()) throw error;
+      return { kind: 'raced' } as const;
     });
     if (ending.kind !== 'committed') return { kind: ending.kind === 'raced' ? 'raced' : 'ended' };
     journalMissing(context, request, record.blobs);

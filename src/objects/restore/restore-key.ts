@@ -18,6 +18,7 @@ import { tryCommit, type CommitBasis, type CommitResult } from '../commit/commit
 import { versioningOf } from '../commit/next-version.ts';
 import { deleteMarker } from '../commit/remove-object.ts';
 import { retryWhileRaced } from '../commit/retry-commit.ts';
+import { requireReadableBlobs } from '../commit/readable-blobs.ts';
 import type { ObjectContext } from '../object-context.ts';
 import { addressOf, isLive } from '../read/find-record.ts';
 import { journalMissing } from '../write/after-write.ts';
@@ -89,7 +90,10 @@ async function write(
   const restored = { kind: 'restored', sizeBytes: record.size } as const;
   const { room, snapshots } = context.metadata;
   room.require('object');
-  if (request.dryRun) return restored;
+  if (request.dryRun) {
+    await requireReadableBlobs(context, record);
+    return restored;
+  }
   const condition = (): boolean => snapshots.isUnchanged(sourceAddressOf(request), source.revision);
   const ending = await commitRestored(context, request, record, { current, condition });
   if (ending.kind !== 'committed') return ending;

@@ -44,7 +44,10 @@ export interface ForkKeyOutcome {
   readonly kind: 'present' | 'discarded' | 'ended' | 'no-such-snapshot';
 }
 
-/** `restoreKey` and `forkKey` reject with `quota-exceeded` if the object does not fit. */
+/**
+ * `restoreKey` and `forkKey` reject with `quota-exceeded` if the object does not fit, and with an
+ * `UnreadableError` if the snapshot's object cannot be read.
+ */
 export interface Restorer {
   restoreKey(request: RestoreKeyRequest): Promise<RestoreKeyOutcome>;
   forkKey(request: ForkKeyRequest): Promise<ForkKeyOutcome>;

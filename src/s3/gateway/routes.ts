@@ -13,7 +13,7 @@ import { getBucketLocation, listBuckets, getBucketPolicy, putBucketPolicy } from
 import { completeMultipartUpload } from './operations/complete-multipart-upload.ts';
 import { copyObject, uploadPartCopy } from './operations/copy-object.ts';
 import { deleteObjects } from './operations/delete-objects.ts';
-import { lister, listObjects, listObjectsV2, listObjectVersions } from './operations/listings.ts';
+import { forkBucket, lister, listObjects, listObjectsV2, listObjectVersions } from './operations/listings.ts';
 import { postObject } from './operations/post-object.ts';
 import { putObject, uploadPart } from './operations/put-object.ts';
 import { getObject, headObject } from './operations/read-object.ts';
@@ -30,6 +30,7 @@ const SPECIAL: Partial<Record<OperationName, Handler>> = {
   GetBucketAcl: aclReader('GetBucketAcl'),
   GetBucketLocation: getBucketLocation,
   GetBucketPolicy: getBucketPolicy,
+  ForkBucket: forkBucket,
   GetObject: getObject,
   GetObjectAcl: aclReader('GetObjectAcl'),
   HeadObject: headObject,

@@ -1,6 +1,7 @@
 // New references to existing blobs acknowledge no new bytes, so the write floor does not apply to them.
 
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals';
+import { ShardLosses } from '../../support/shard-losses.ts';
 import { RestoreBench } from '../../support/restore-bench.ts';
 import { rulesWith } from '../../support/placement.ts';
 
@@ -41,17 +42,20 @@ test('a readable object below the write floor can be copied and restored', async
   expect(await bench.contentOf(Bucket)).toEqual({ key: LARGE, twin: LARGE, copy: LARGE });
 });
 
-test('a lost object stops neither a fork nor a restore, but cannot be copied', async () => {
+test('an object that was on removed nodes is neither forked, restored nor copied', async () => {
   const Bucket = await bench.bucketWith({ key: LARGE });
   await bench.ask('CopyObject', { Bucket, Key: 'twin', CopySource: `${Bucket}/key` });
   const Snapshot = await bench.snapshot(Bucket);
   const nodes = await nodesOf(Bucket, 'key');
   await bench.put(Bucket, 'key', 'later');
   removeNodes(nodes.slice(0, 2));
+  const { probes } = new ShardLosses(bench.base.stores.nodes[0].context);
+  for (const node of nodes.slice(0, 2)) probes.members.delete(node);
   expect(await bench.fork({ Bucket: 'rescue', SourceBucket: Bucket, Snapshot })).toMatchObject({
-    Objects: 2,
+    Objects: 0,
+    Lost: 2,
   });
-  expect(await bench.restore({ Bucket, Snapshot })).toMatchObject({ restored: ['key'] });
+  expect(await bench.restore({ Bucket, Snapshot })).toMatchObject({ errors: { key: 'ServiceUnavailable' } });
   const copy = bench.ask('CopyObject', { Bucket, Key: 'copy', CopySource: `${Bucket}/twin` });
   await expect(copy).rejects.toThrow('1 of 3 remain');
 });

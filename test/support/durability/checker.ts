@@ -36,6 +36,7 @@ export interface ListedObject {
   readonly bucket: string;
   readonly key: string;
   readonly version_id?: string | undefined;
+  readonly held_by?: string;
   readonly state: string;
 }
 
@@ -144,10 +145,11 @@ export class DurabilityChecker {
     const unreadable = this.unreadableObjects();
     const isSame = (object: UnreadableObject, { bucket, key, version_id: version }: ListedObject): boolean =>
       object.bucket === bucket && object.key === key && object.versionId === version;
-    const leftovers = this.#inspectRecords().records.leftovers;
+    const { leftovers, markedKeys } = this.#inspectRecords().records;
     const isUnfounded = (entry: ListedObject): boolean =>
       entry.state === 'lost' &&
       !unreadable.some((object) => isSame(object, entry)) &&
+      !(entry.held_by === 'snapshot' && markedKeys.has(entry.key)) &&
       // The record of a deleted snapshot is listed until it is released. A part without its upload has no key.
       !leftovers.some(({ key }) => key === entry.key || key === '');
     this.#fail([

@@ -47,6 +47,8 @@ export interface Records {
   readonly holders: readonly Holder[];
   /** Retained records that no snapshot shows, and parts without an upload. Their blobs are not needed. */
   readonly leftovers: readonly Holder[];
+  /** The keys of which a snapshot has lost a record. */
+  readonly markedKeys: ReadonlySet<string>;
   readonly ring: RingRecord | undefined;
   readonly cluster: ClusterRecord | undefined;
 }
@@ -61,6 +63,7 @@ interface Row {
   readonly uploadId: string;
   /** Undefined for a mark, and for a kind of record that the checker does not need. */
   readonly record;
+  readonly isLost: boolean;
 }
 
 export function viewStateOf(tables: Tables): StoredState {
@@ -119,7 +122,14 @@ function decodeRow(table: Table, rowKey: string, value: string): Row {
   const subject = subjectOfRow(table, bytesOf(rowKey), payload);
   const name = { bucketId: '', key: '', number: 0, uploadId: '', ...parseSubject(subject) };
   const record = decoderOf(table, subject)?.(payload);
-  return { ...name, key: name.key.toString(), subject, revision: revisionIn(value), record };
+  return {
+    ...name,
+    key: name.key.toString(),
+    subject,
+    revision: revisionIn(value),
+    record,
+    isLost: markIn(payload) === 'lost',
+  };
 }
 
 function decoderOf(table: Table, subject: string): ((payload: Buffer) => unknown) | undefined {
@@ -190,6 +200,7 @@ function recordsOf(rowsIn: (table: Table) => readonly Row[]): Records {
   return {
     holders: holders.filter(({ record }) => record.blobs.length > 0),
     leftovers,
+    markedKeys: new Set(retained.filter(({ isLost }) => isLost).map(({ key }) => key)),
     ring: recordAt('nodes', RING_SUBJECT),
     cluster: recordAt('notes', CLUSTER_SUBJECT),
   };

@@ -17,6 +17,8 @@ import { unneededRows } from '../../../src/metadata/snapshots/unneeded-rows.ts';
 import { objectSubject, retainedSubject, snapshotSubject } from '../../../src/metadata/subjects.ts';
 import { keyUse } from '../../../src/metadata/view/key-use.ts';
 import { stored, viewKey } from '../../../src/metadata/rows/view-rows.ts';
+import { BLOB_TABLES } from '../../../src/metadata/blobs/record-scan.ts';
+import { holderPage } from '../../../src/metadata/ledger/blob-holders.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
@@ -122,15 +124,25 @@ describe('a view', () => {
     expect(JSON.parse(view.recordAt(objectSubject('b1', 'bad')).record).size).toBe(9);
     expect(view.damage).toMatch(/a snapshot needs/);
     await expect(read(1, 'bad')).rejects.toMatchObject(CORRUPT);
-    await expect(table.listObjects(1, QUERY)).rejects.toMatchObject(CORRUPT);
-    await expect(table.changes({ ...QUERY, from: 1 })).rejects.toMatchObject(CORRUPT);
+    expect((await table.listObjects(1, QUERY)).entries.map(({ object }) => object.key)).toEqual([
+      'bad',
+      'good',
+    ]);
+    expect((await table.changes({ ...QUERY, from: 1 })).entries).toMatchObject([{ key: 'bad' }]);
+    const lostKeys = () =>
+      holderPage(view, { from: Buffer.of(BLOB_TABLES.indexOf('retained')), limit: 9 }).rows.map(
+        (row) => row.read()?.key,
+      );
+    // Other nodes may have the record, so a discard must not find it.
+    expect(lostKeys()).toEqual([undefined]);
     expect((await read(1, 'good')).record.size).toBe(5);
     // A node without peers heals by a rebuild. The record stays lost.
     const path = view.fetchedPath;
     await view.rebuildAt(path, signal);
     await view.replaceWith(path);
     expect(view.damage).toBeUndefined();
-    await expect(read(1, 'bad')).rejects.toMatchObject(CORRUPT);
+    await expect(read(1, 'bad')).rejects.toMatchObject({ state: 'lost' });
+    expect(lostKeys()).toEqual(['bad']);
   });
 
   test('retains a record that it cannot decode, and reclaims nothing until that is collected', async () => {

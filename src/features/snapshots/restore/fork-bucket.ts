@@ -1,14 +1,17 @@
 // Handles ForkBucket: creates a bucket from a snapshot, and adds one page of the snapshot's objects to it.
 //
-// The record of the new bucket holds the progress, and it advances only past keys that were committed. So no
-// client can complete a fork that lacks objects, and any later call resumes it. The continuation token only
-// names the bucket, so that a delayed call does not create a deleted fork again.
+// The record of the new bucket holds the progress, and it advances only past keys that were committed or
+// are lost. So no client can complete a fork that lacks readable objects, and any later call resumes it. The
+// continuation token only names the bucket, so that a delayed call does not create a deleted fork again.
 
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { ForkRecord } from '../../../contracts/forks.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
 import { RESTORE_COMMITS_AT_ONCE, RESTORE_KEYS_MAX } from '../../../contracts/restore-limits.ts';
+import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
+import { UnreadableError } from '../../../base/core/errors.ts';
+import { fitting } from '../../../s3/service/listing/listing.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import type { SnapshotBucketRecord } from '../../../contracts/snapshot-buckets.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
@@ -20,7 +23,7 @@ import type { SnapshotCaller } from '../caller.ts';
 import { noSuchSnapshot } from '../find-snapshot.ts';
 import { holdSnapshot } from '../holds.ts';
 import { openSource, requireReadable } from '../snapshot-source.ts';
-import { pageToken, positionIn } from './pages.ts';
+import { keyError, pageToken, positionIn, type KeyError } from './pages.ts';
 import { requireForkWrite } from './restore-permissions.ts';
 import type { SnapshotService } from '../snapshot-parts.ts';
 
@@ -52,11 +55,12 @@ export async function forkBucket(
   const hold = await holdSnapshot(parts, snapshot);
   const before = forkOf(await openBucket(parts, request, source), source);
   const wasComplete = before.progress.state === 'complete';
-  if (!wasComplete)
-    await copyPage(parts, before, { caller, call, limit: request.MaxKeys ?? RESTORE_KEYS_MAX });
+  const errors = wasComplete
+    ? []
+    : await copyPage(parts, before, { caller, call, limit: request.MaxKeys ?? RESTORE_KEYS_MAX });
   const current = await parts.buckets.head(request.Bucket);
   if (current?.id !== before.bucket.id) throw noSuchBucket(request.Bucket);
-  const { state, objects, bytes } = forkOf(current, source).progress;
+  const { state, objects, bytes, lost } = forkOf(current, source).progress;
   return {
     Snapshot: source.snapshot,
     Objects: objects,
@@ -64,6 +68,8 @@ export async function forkBucket(
     DefaultEncryption: requestedKmsKey(current, {})?.algorithm ?? 'AES256',
     SourceDeleted: source.deleted !== undefined,
     WasComplete: wasComplete,
+    ...(errors.length > 0 && { Errors: errors }),
+    ...(lost !== undefined && { Lost: lost }),
     Hold: hold,
     ...(state === 'copying' && { ContinuationToken: pageToken(current.id, '') }),
   };
@@ -114,6 +120,7 @@ function forkOf(bucket: BucketRecord, source: SnapshotBucketRecord): Fork {
   );
 }
 
+/** Returns the keys that it has left out as lost. An object that is only unavailable fails the call. */
 async function copyPage(
   parts: SnapshotService,
   { bucket, progress, source }: Fork,
@@ -122,7 +129,7 @@ async function copyPage(
     call,
     limit,
   }: { readonly caller: SnapshotCaller; readonly call: OperationCall; readonly limit: number },
-): Promise<void> {
+): Promise<KeyError[]> {
   const { snapshot } = source;
   const listed = await parts.objects.list({
     bucket: source,
@@ -132,8 +139,12 @@ async function copyPage(
     limit,
   });
   if (listed.kind !== 'page') throw noSuchSnapshot(String(snapshot));
-  const { page } = listed;
-  const objects = page.entries.flatMap((entry) => (entry.kind === 'object' ? [entry.object] : []));
+  const all = listed.page.entries.flatMap((entry) => (entry.kind === 'object' ? [entry.object] : []));
+  const { entries: objects, truncated } = fitting(
+    { entries: all, truncated: listed.page.truncated },
+    ({ key }) => key,
+  );
+  const errors = new Map<string, KeyError>();
   let copied = 0;
   const copy = async ([index, { key }]: [number, { readonly key: string }]): Promise<void> => {
     call.signal.throwIfAborted();
@@ -143,25 +154,25 @@ async function copyPage(
       await requireForkWrite(parts, caller.call, { bucket, key }, record);
     };
     const requestId = `${call.context.requestId}-${index}`;
-    const { kind } = await parts.restorer.forkKey({
-      bucket,
-      key,
-      source,
-      snapshot,
-      permitRead,
-      requestId,
-    });
-    if (kind === 'no-such-snapshot') throw noSuchSnapshot(String(snapshot));
-    if (kind === 'present') copied += 1;
+    try {
+      const { kind } = await parts.restorer.forkKey({ bucket, key, source, snapshot, permitRead, requestId });
+      if (kind === 'no-such-snapshot') throw noSuchSnapshot(String(snapshot));
+      if (kind === 'present') copied += 1;
+    } catch (error) {
+      if (!(error instanceof UnreadableError) || error.state !== 'lost') throw error;
+      errors.set(key, keyError(key, s3ErrorOf(error)));
+    }
   };
   await inParallel(objects.entries(), copy, RESTORE_COMMITS_AT_ONCE);
-  if (copied < objects.length) return;
+  if (copied + errors.size < objects.length) return [];
+  const added = objects.filter(({ key }) => !errors.has(key));
   const fork: ForkRecord = {
     ...progress,
-    state: page.truncated ? 'copying' : 'complete',
-    after: page.truncated ? (objects.at(-1)?.key ?? progress.after) : '',
-    objects: progress.objects + objects.length,
-    bytes: objects.reduce((sum, { record }) => sum + record.size, progress.bytes),
+    state: truncated ? 'copying' : 'complete',
+    after: truncated ? (objects.at(-1)?.key ?? progress.after) : '',
+    objects: progress.objects + added.length,
+    bytes: added.reduce((sum, { record }) => sum + record.size, progress.bytes),
+    ...(errors.size > 0 && { lost: (progress.lost ?? 0) + errors.size }),
   };
   // The change is refused if another call has advanced, completed or abandoned the fork.
   await changeBucket(parts, bucket, (current) =>
@@ -169,4 +180,5 @@ async function copyPage(
       ? { ...current, fork }
       : undefined,
   );
+  return objects.flatMap(({ key }) => errors.get(key) ?? []);
 }

@@ -1,7 +1,9 @@
-// Provides what the pages of a restore and of a fork have in common: continuation tokens.
+// Provides what the pages of a restore and of a fork have in common: continuation tokens, and the errors of
+// single keys.
 
 import { createHash } from 'node:crypto';
-import { invalidArgument } from '../../../contracts/s3-errors.ts';
+import { RESTORE_MESSAGE_MAX } from '../../../contracts/restore-limits.ts';
+import { invalidArgument, type S3Error } from '../../../contracts/s3-errors.ts';
 import { NO_CHARGE, type Charge } from '../../../metadata/records/charge.ts';
 import { decodeToken, encodeToken } from '../../../s3/service/listing/listing.ts';
 
@@ -36,6 +38,16 @@ export function splitGrowth(position: string): { readonly after: string; readonl
   const numbers = position.slice(at + GROWTH_MARK.length).split(' ');
   const [bytes = 0, objects = 0, markersAndUploads = 0] = numbers.map(Number);
   return { after: position.slice(0, at), growth: { bytes, objects, markersAndUploads } };
+}
+
+export interface KeyError {
+  readonly Key: string;
+  readonly Code: string;
+  readonly Message: string;
+}
+
+export function keyError(Key: string, { code, message }: S3Error): KeyError {
+  return { Key, Code: code, Message: message.slice(0, RESTORE_MESSAGE_MAX) };
 }
 
 function digestOf(identity: string): string {

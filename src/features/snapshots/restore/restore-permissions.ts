@@ -97,7 +97,7 @@ async function requireRetagging(
 }
 
 /** Drops the ACL if ACLs are disabled now, and its public grants if they are blocked. */
-function permittedAcl(
+export function permittedAcl(
   parts: SnapshotService,
   bucket: BucketRecord,
   acl: AclRecord | undefined,

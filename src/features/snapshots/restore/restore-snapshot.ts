@@ -4,20 +4,18 @@
 // same as if the whole restore had happened when the undo snapshot was taken, and all later writes after it.
 // Without one, it reverts what each page finds.
 //
-// A key that the caller may not read or write, or that does not fit the quota, is reported, and the restore
-// goes on. Each page deletes first, which makes room under a quota of objects.
+// A key that the caller may not read or write, that does not fit the quota, or whose object in the snapshot
+// cannot be read, is reported, and the restore goes on. Each page deletes first, which makes room under a
+// quota of objects.
 // A failure of the cluster fails the call, which can be repeated.
 
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
-import {
-  RESTORE_COMMITS_AT_ONCE,
-  RESTORE_KEYS_MAX,
-  RESTORE_MESSAGE_MAX,
-} from '../../../contracts/restore-limits.ts';
+import { RESTORE_COMMITS_AT_ONCE, RESTORE_KEYS_MAX } from '../../../contracts/restore-limits.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
 import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { UnreadableError } from '../../../base/core/errors.ts';
 import { present } from '../../../base/core/assert.ts';
 import type { RestoreKeyOutcome } from '../../../objects/restore/restorer.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
@@ -30,7 +28,8 @@ import { findSnapshot, noSuchSnapshot } from '../find-snapshot.ts';
 import { holdSnapshot } from '../holds.ts';
 import type { SnapshotService } from '../snapshot-parts.ts';
 import { openSource } from '../snapshot-source.ts';
-import { pageToken, positionIn, splitGrowth, withGrowth } from './pages.ts';
+import { notRestored } from './not-restored.ts';
+import { keyError, pageToken, positionIn, splitGrowth, withGrowth } from './pages.ts';
 import { restorePermissions } from './restore-permissions.ts';
 import { NO_CHARGE } from '../../../metadata/records/charge.ts';
 import type { ChangedKey } from '../../../metadata/snapshots/snapshot-diff.ts';
@@ -97,7 +96,8 @@ export async function restoreSnapshot(
     next &&= withGrowth(next, growth);
   }
   await waitForLeases(parts, restore, call);
-  const reply = { ...reportOf(restore, page.entries, outcomes), Hold: restore.hold };
+  const report = reportOf(restore, page.entries, outcomes);
+  const reply = { ...report, ...notRestored(parts, bucket, page.entries, report), Hold: restore.hold };
   return next === undefined ? reply : { ...reply, ContinuationToken: pageToken(identity, next) };
 }
 
@@ -143,7 +143,8 @@ function isChange(outcome: Outcome | undefined): boolean {
 /** Returns a refusal that concerns only one key, and throws any other error. */
 function refusalOf(error: unknown): S3Error {
   const refusal = s3ErrorOf(error);
-  if (refusal.status === 403 || refusal.code.startsWith('KMS.')) return refusal;
+  if (refusal.status === 403 || refusal.code.startsWith('KMS.') || error instanceof UnreadableError)
+    return refusal;
   throw error;
 }
 
@@ -166,8 +167,7 @@ function reportOf(
   outcomes: ReadonlyMap<string, Outcome>,
 ): Reply {
   const reply: Reply = { Snapshot: snapshot, Restored: [], Removed: [], Errors: [], Unchanged: 0 };
-  const fail = (Key: string, { code, message }: S3Error): number =>
-    reply.Errors.push({ Key, Code: code, Message: message.slice(0, RESTORE_MESSAGE_MAX) });
+  const fail = (key: string, error: S3Error): number => reply.Errors.push(keyError(key, error));
   for (const { key } of changes) {
     const outcome = present(outcomes.get(key), 'every key of a page has an outcome');
     if (outcome instanceof S3Error) fail(key, outcome);

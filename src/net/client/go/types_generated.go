@@ -1369,6 +1369,16 @@ type EncryptionConfiguration struct {
 	ReplicaKmsKeyID string `json:",omitzero"`
 }
 
+// Error is an item of ForkBucketOutput.Errors.
+type Error struct {
+	// Object key; at most 1024 bytes of UTF-8, else KeyTooLongError.
+	Key string
+	// S3 error code.
+	Code string
+	// The cause.
+	Message string
+}
+
 // ErrorDocument is WebsiteConfiguration.ErrorDocument.
 type ErrorDocument struct {
 	// Key.
@@ -1460,10 +1470,17 @@ type ForkBucketOutput struct {
 	SourceDeleted bool
 	// An earlier call had completed the fork, and this one changed nothing.
 	WasComplete bool
+	// Keys that this call has left out, because their objects are lost. Over HTTP they are always
+	// percent-encoded. Absent: none.
+	Errors []Error
+	// Lost objects that all calls have left out so far. Absent: none.
+	Lost int64
 	// `not-needed`: no schedule took the snapshot. `ends-early`: holds have delayed its deletion almost
 	// as long as they may. `not-finalized`: it is not held, because a node of 0.9.0 has answered below
 	// cluster version 6. Values: held, not-needed, ends-early, not-finalized.
 	Hold string
+	// Asks for URL encoding of names in XML; echoed, applied by the gateway only. Values: url.
+	EncodingType string
 	// Send it with the next call. Absent: the work is complete.
 	ContinuationToken string
 }
@@ -4222,6 +4239,12 @@ type RestoreSnapshotOutput struct {
 	Errors []RestoreError
 	// Changed keys that already equal the snapshot again.
 	Unchanged int64
+	// Restored or unchanged keys whose retention or legal hold is not that of the snapshot. Absent:
+	// none.
+	LocksNotRestored int64
+	// Restored or unchanged keys whose ACL of the snapshot the bucket does not permit now. Absent:
+	// none.
+	AclsNotRestored int64
 	// `not-needed`: no schedule took the snapshot. `ends-early`: holds have delayed its deletion almost
 	// as long as they may. `not-finalized`: it is not held, because a node of 0.9.0 has answered below
 	// cluster version 6. Values: held, not-needed, ends-early, not-finalized.

@@ -8,6 +8,7 @@ import type { BlobRecord, ObjectRecord } from '../../../contracts/records.ts';
 import { sumOf } from '../../../base/core/amounts.ts';
 import type { BlobHolder, HolderPage, HolderQuery } from '../../../metadata/ledger/blob-holders.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
+import { LOST_RECORD } from '../../../metadata/snapshots/snapshot-lookup.ts';
 import { versionName } from '../../../metadata/subjects.ts';
 import type { RecordFault } from '../../record-probe.ts';
 import type { SecretProbe } from './missing-secrets.ts';
@@ -17,6 +18,7 @@ import { probeBlobs, type BlobFault, type ProbeParts } from './shard-probe.ts';
 const PAGE_RECORDS = 100;
 const SNAPSHOT_NAMES_MAX = 10;
 
+const WITHOUT_RECORD = { state: 'lost', size: 0, lost_bytes: 0, partly_readable: false } as const;
 const HELD_BY = { object: 'current', version: 'version', retained: 'snapshot', part: 'upload' } as const;
 
 export type UnreadableObject = ReplyOf<'AdminListLost'>['objects'][number];
@@ -47,20 +49,24 @@ export async function findUnreadable(
     rows.flatMap(({ blobs }) => blobs),
   );
   const keyless = await keylessRows(probe, rows);
-  if (faults.size + keyless.size === 0) return { findings: [], next };
+  const marked = new Set(rows.filter((row) => row.blobs.length === 0 && row.read()?.record === LOST_RECORD));
+  if (faults.size + keyless.size + marked.size === 0) return { findings: [], next };
   const nameOf = await bucketNames(metadata);
   await metadata.blobs.catchUp();
   const byPlace = new Map([...faults].map(([blob, fault]) => [placeOf(blob), fault]));
   const findings = rows.flatMap((row) => {
     const withoutKey = keyless.get(row);
     const holder =
-      withoutKey !== undefined || row.blobs.some((blob) => faults.has(blob)) ? row.read() : undefined;
+      withoutKey !== undefined || marked.has(row) || row.blobs.some((blob) => faults.has(blob))
+        ? row.read()
+        : undefined;
     if (holder === undefined) return [];
     const ofSecret = withoutKey?.revision === holder.revision ? withoutKey.fault : undefined;
     const own = holder.record.blobs.map((blob) => ofSecret ?? byPlace.get(placeOf(blob)));
-    if (own.every((fault) => fault === undefined)) return [];
+    const isMarked = holder.record === LOST_RECORD;
+    if (!isMarked && own.every((fault) => fault === undefined)) return [];
     const names = { bucket: nameOf(holder.bucketId), ...namesOf(holder), ...snapshotsOf(metadata, holder) };
-    return { holder, object: { ...names, ...extentOf(holder, own) } };
+    return { holder, object: { ...names, ...(isMarked ? WITHOUT_RECORD : extentOf(holder, own)) } };
   });
   return { findings, next };
 }

@@ -108,6 +108,8 @@ export class LossCount {
       const { findings, next } = await findUnreadable(metadata, nodes, { from });
       for (const { holder, object } of findings) {
         const { blobs } = holder.record;
+        // A record that a snapshot has lost starts no count, so it would come and go with other losses.
+        if (blobs.length === 0) continue;
         const isLost = object.state === 'lost';
         totals[object.state] += 1;
         if (isVersion(holder))

@@ -48,6 +48,12 @@ export function lister(
   };
 }
 
+/** The request has no `encoding-type`, so the keys of a reply are always encoded. */
+export async function forkBucket(request: GatewayRequest): Promise<GatewayReply> {
+  const { result } = await request.call('ForkBucket', readFields(request, 'ForkBucket'));
+  return pageOf('ForkBucket', result.Errors === undefined ? result : { ...result, EncodingType: 'url' });
+}
+
 export function pageOf(
   name: OperationName,
   result: { readonly EncodingType?: 'url' | undefined },

@@ -10,6 +10,7 @@ import type { Input } from '../input.ts';
 import { EXIT, misuse, report } from '../command.ts';
 import { parseBucket } from '../store/location.ts';
 import { holdWarner } from './hold-warning.ts';
+import { logKeyErrors } from './key-errors.ts';
 import { withSnapshotCalls } from './snapshot-calls.ts';
 
 export function bucketFork(input: Input<typeof BUCKET_FORK>): Promise<number> {
@@ -29,6 +30,7 @@ export function bucketFork(input: Input<typeof BUCKET_FORK>): Promise<number> {
       for await (last of forkPages({ forkBucket: (page) => ask('ForkBucket', page) }, request)) {
         if (output.isTerminal) output.draw('');
         if (!last.WasComplete) warnOfHold(last);
+        logKeyErrors(output, last);
         if (output.isTerminal) output.draw(`${request.Bucket}: ${totalsOf(last)}`);
       }
     } finally {
@@ -43,8 +45,15 @@ export function bucketFork(input: Input<typeof BUCKET_FORK>): Promise<number> {
     const line = fork.WasComplete
       ? `${request.Bucket}: already forked from ${what}; nothing was changed`
       : `${request.Bucket}: forked from ${what}, ${totalsOf(fork)}`;
-    report(flags, { Bucket: request.Bucket, ...fork }, [line]);
-    return EXIT.ok;
+    const { Errors: _errors, EncodingType: _encoding, ...totals } = fork;
+    const lacking =
+      fork.Lost === undefined
+        ? []
+        : [
+            `It lacks ${counted(fork.Lost, 'object')} that the snapshot has lost. "predastore lost list" names them.`,
+          ];
+    report(flags, { Bucket: request.Bucket, ...totals }, [line, ...lacking]);
+    return fork.Lost === undefined ? EXIT.ok : EXIT.failed;
   });
 }
 

@@ -147,7 +147,7 @@ function lineOf(entry: Entry): string {
   const more = count > snapshots.length ? ` and ${count - snapshots.length} more` : '';
   const notes = [
     holderOf(entry),
-    bytesText(entry.size),
+    entry.size === 0 ? 'size unknown' : bytesText(entry.size),
     ...(entry.partly_readable ? [`partly readable (${bytesText(entry.lost_bytes)} affected)`] : []),
     ...(count > 0 ? [`in ${count === 1 ? 'snapshot' : 'snapshots'} ${snapshots.join(', ')}${more}`] : []),
     ...(nodes === undefined ? [] : [`waits for ${nodeList(nodes)}`]),

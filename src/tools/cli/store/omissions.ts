@@ -1,6 +1,7 @@
 // Names each file or object that `put -r` or `get -r` leaves out, and fails the command after the others
 // have been transferred.
 
+import { isOfUnreadableObject } from '../../../contracts/s3-error-of.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
 import { CommandError, EXIT } from '../command.ts';
 import type { Context } from '../input.ts';
@@ -34,7 +35,8 @@ export class Omissions {
   /** Rethrows an error that would also stop the other transfers, such as a full disk or an outage. */
   addFailure(name: string, error: unknown): void {
     if (isS3Error(error)) {
-      if (error.status === 503 || error.code === 'NoSuchBucket') throw error;
+      if ((error.status === 503 && !isOfUnreadableObject(error)) || error.code === 'NoSuchBucket')
+        throw error;
       this.#exitCode = exitCodeOf(error);
       this.add(name, `${error.message} (${error.code})`, error.code);
       return;

@@ -232,7 +232,8 @@ async function requireNoWrongAnswer(context: Context, revoked: Key): Promise<voi
   if (host !== undefined) throw new Violation(`${host.name} accepts a revoked key`);
   const { stdout = '' } = (await context.type('lost', 'list', '--json')) ?? {};
   const { objects = [] } = JSON.parse(stdout || '{}');
-  if (objects.some(({ state }) => state !== 'unavailable'))
+  // An entry without a size is a record that a snapshot has lost in an earlier recovery.
+  if (objects.some(({ state, size }) => state !== 'unavailable' && size > 0))
     throw new Violation(
       `objects count as lost, although their shards are intact: ${JSON.stringify(objects)}`,
     );

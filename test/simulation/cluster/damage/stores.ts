@@ -78,7 +78,8 @@ export const STORE_CASES: Readonly<Record<string, Case>> = {
     await site.insist('tasks', 'start', 'scrub');
     await site.time.sleep(NOTICED_MS);
     const { objects } = JSON.parse((await site.run(host, 'lost', 'list', '--json')).stdout);
-    if (objects.some(({ state }) => state !== 'unavailable'))
+    // An entry without a size is a record that a snapshot has lost in an earlier recovery.
+    if (objects.some(({ state, size }) => state !== 'unavailable' && size > 0))
       throw new Violation(`objects count as lost, although a disk may return: ${JSON.stringify(objects)}`);
     disk.remount();
   },

@@ -21,7 +21,10 @@ export class LostBytes {
     };
     this.#bench = bench;
     this.#metadata = { members: bench.metadata.members, records: () => table };
-    bench.context.recordProbe = { faultOf: async (record) => this.faultOf(record) };
+    bench.context.recordProbe = {
+      mayLackShards: () => false,
+      faultOf: async (record) => this.faultOf(record),
+    };
     const counts = async () => [{ isComplete: true, buckets: this.#count() }];
     this.reports = new LossReports({
       objects: bench.context,

@@ -95,19 +95,12 @@ function recordIn(number, key) {
     return live && decodeObject(live.record);
   }
   const found = locate(view.tables, number, 'b1', Buffer.from(key));
-  return found && decodeObject(storedRecord(found.row));
+  return found?.isLost ? { etag: 'lost' } : found && decodeObject(storedRecord(found.row));
 }
 
 /** What a key is in each of the snapshots: its ETag, `-` if it is absent, or `lost`. */
 function states(key, numbers = [1, 2, 'live']) {
-  return numbers.map((number) => {
-    try {
-      return recordIn(number, key)?.etag ?? '-';
-    } catch (error) {
-      expect(error.message).toMatch(/was lost/);
-      return 'lost';
-    }
-  });
+  return numbers.map((number) => recordIn(number, key)?.etag ?? '-');
 }
 
 async function writeTwoSnapshots() {

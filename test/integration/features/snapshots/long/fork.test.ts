@@ -183,8 +183,8 @@ test("a fork stops at the account's quota", async () => {
   expect(await bench.base.read(request.Bucket, 'a', asked)).toBe('ForkIncomplete');
 });
 
-test('the stored record of an unfinished fork still decodes', () => {
-  const bytes = readFileSync('test/golden/forks/bucket-v1.json');
+test.each(['bucket-v1', 'bucket-lost-v1'])('the stored fork %s still decodes', (name) => {
+  const bytes = readFileSync(`test/golden/forks/${name}.json`);
   const record = decodeBucket(bytes);
   expect(record.fork).toMatchObject({ state: 'copying', snapshot: 7, after: '2026/cat.jpg', objects: 500 });
   expect(JSON.parse(encodeRecord(record).toString())).toEqual(JSON.parse(bytes.toString()));

@@ -1,0 +1,88 @@
+// A commit that takes over the blobs of another record fails if they cannot be read, and changes nothing.
+
+import { beforeEach, describe, expect, jest, test } from '@jest/globals';
+import { bodyOf } from '../../../src/base/core/body.ts';
+import { appendToObject } from '../../../src/features/append/append-object.ts';
+import { ObjectBench } from '../../support/object-bench.ts';
+import { ShardLosses } from '../../support/shard-losses.ts';
+
+const TEXT = 'x'.repeat(200_000);
+let bench, losses;
+
+const request = (key, more = {}) => ({
+  ...{ ...bench.at(key), conditions: {}, headers: {}, meta: {}, requestId: bench.requestId() },
+  ...more,
+});
+
+async function openUpload() {
+  const { uploadId } = await bench.multipart.create(request('target', { account: '111122223333' }));
+  const part = request('target', { uploadId, number: 1 });
+  const { part: source } = await bench.multipart.uploadPart(part, bodyOf(Buffer.from(TEXT)), bench.signal);
+  return { uploadId, source };
+}
+
+/** Each returns the record whose blobs it takes, and the request that writes the key `target`. */
+const WRITES = {
+  'a copy': async () => ({
+    source: bench.record('source'),
+    write: () => bench.multipart.copy(request('target', { source: request('source') }), bench.signal),
+  }),
+  'a completed upload': async () => {
+    const { uploadId, source } = await openUpload();
+    return { source, write: () => bench.multipart.complete(request('target', { uploadId, parts: [] })) };
+  },
+  'an append': async () => {
+    const body = bodyOf(Buffer.from('more'));
+    const append = { offsetBytes: TEXT.length, body, signal: bench.signal, admit: async () => undefined };
+    return {
+      source: bench.record('target'),
+      write: () => appendToObject(bench.context, request('target', append)),
+    };
+  },
+};
+
+beforeEach(async () => {
+  bench = new ObjectBench();
+  losses = new ShardLosses(bench.context);
+  for (const key of ['source', 'target']) await bench.put(key, TEXT);
+});
+
+describe.each(Object.entries(WRITES))('%s', (_name, prepare) => {
+  test.each([
+    ['are lost', (source) => losses.lose(source, 2)],
+    ['are on nodes that are down', () => [2, 3].forEach((id) => bench.shards.fault(id, { down: true }))],
+  ])('changes nothing if two shards of three %s', async (_how, damage) => {
+    const [{ source, write }, before] = [await prepare(), bench.record('target')];
+    damage(source);
+    await expect(write()).rejects.toMatchObject({ code: 'shards-unavailable' });
+    expect(bench.record('target')).toBe(before);
+  });
+
+  test('succeeds if the nodes lack only the shards of other objects', async () => {
+    const [{ write }, before] = [await prepare(), bench.record('target')];
+    await bench.put('other', TEXT);
+    losses.lose(bench.record('other'), 3);
+    await write();
+    expect(bench.record('target')).not.toBe(before);
+  });
+
+  test.each([0, 1])('asks no node if %i of them lack shards', async (count) => {
+    const [{ source, write }, before] = [await prepare(), bench.record('target')];
+    losses.lose(source, count);
+    const asked = jest.spyOn(bench.context.recordProbe, 'faultOf');
+    await write();
+    expect(bench.record('target')).not.toBe(before);
+    expect(asked).not.toHaveBeenCalled();
+  });
+});
+
+test('a part is not copied from a lost object', async () => {
+  const { uploadId } = await openUpload();
+  losses.lose(bench.record('source'), 2);
+  const copying = bench.multipart.uploadPartCopy(
+    request('target', { uploadId, number: 1 }),
+    request('source'),
+    bench.signal,
+  );
+  await expect(copying).rejects.toMatchObject({ code: 'shards-unavailable' });
+});
