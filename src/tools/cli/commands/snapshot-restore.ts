@@ -2,7 +2,11 @@
 //
 // It previews the changes, asks for confirmation, takes an undo snapshot, and restores. A last preview then
 // finds the keys that other clients wrote meanwhile.
+//
+// Invariant: it changes only the keys of a preview that the user has confirmed. The undo snapshot fixes the
+// keys of the restore, and the command asks again if they are not those of the first preview.
 
+import { createHash } from 'node:crypto';
 import { restorePages, withRetries } from '../../../net/client/snapshot-pages.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { SnapshotOperation } from '../../../contracts/operations/snapshots.ts';
@@ -18,12 +22,22 @@ import { onOneLine, parseLocation, refuseLeadingSlash, show } from '../store/loc
 import type { Output } from '../store/output.ts';
 import { confirm } from './confirm.ts';
 import { holdWarner } from './hold-warning.ts';
+import { decodedKey, logKeyErrors } from './key-errors.ts';
 import { withSnapshotCalls } from './snapshot-calls.ts';
 import type { Ask } from './tenant-calls.ts';
 
 type Request = RequestOf<'RestoreSnapshot'>;
 type Page = ReplyOf<'RestoreSnapshot'>;
-type Totals = Record<'Snapshot' | 'Restored' | 'Removed' | 'Failed', number>;
+type Totals = Record<
+  'Snapshot' | 'Restored' | 'Removed' | 'Failed' | 'LocksNotRestored' | 'AclsNotRestored',
+  number
+>;
+
+interface Preview {
+  readonly totals: Totals;
+  /** Of the keys that would be restored and removed. */
+  readonly digest: string;
+}
 
 interface Result extends Totals {
   /** The keys that differ from the snapshot after the restore. */
@@ -60,38 +74,71 @@ export function restore(input: Input<typeof SNAPSHOT>): Promise<number> {
 async function dryRun(session: Session, request: Request): Promise<number> {
   const { flags, output, target } = session;
   const totals = await run(session, { ...request, DryRun: true }, (page) => {
-    for (const { Key } of page.Restored)
-      reportEvent(flags, { Key, Action: 'restore' }, [`restore ${onOneLine(Key)}`]);
-    for (const { Key } of page.Removed)
-      reportEvent(flags, { Key, Action: 'remove' }, [`remove ${onOneLine(Key)}`]);
-    logErrors(output, page);
+    for (const [Action, entries] of [
+      ['restore', page.Restored],
+      ['remove', page.Removed],
+    ] as const)
+      for (const Key of entries.map((entry) => decodedKey(page, entry.Key)))
+        reportEvent(flags, { Key, Action }, [`${Action} ${onOneLine(Key)}`]);
+    logKeyErrors(output, page);
   });
   if (countOf(totals) === 0) warnOfNoChange(session, request, totals);
   output.log(`${target}: a restore would ${planOf(totals)}. Nothing was changed.`);
+  for (const line of limitsOf(totals)) output.log(line);
   return totals.Failed === 0 ? EXIT.ok : EXIT.failed;
 }
 
 async function restoreAll(session: Session, asked: Request): Promise<number> {
   const { flags, output, target } = session;
-  const preview = await run(session, { ...asked, DryRun: true });
+  const first = await preview(session, asked);
+  const { totals: planned } = first;
   // A name could be given to another snapshot while the question is open.
-  const request = { ...asked, Snapshot: String(preview.Snapshot) };
-  const printErrors = (page: Page): void => logErrors(output, page);
-  if (preview.Restored + preview.Removed === 0) {
-    if (preview.Failed > 0) await run(session, { ...request, DryRun: true }, printErrors);
-    else warnOfNoChange(session, request, preview);
-    return conclude(session, { ...preview, Differing: preview.Failed });
+  const request = { ...asked, Snapshot: String(planned.Snapshot) };
+  const printErrors = (page: Page): void => logKeyErrors(output, page);
+  if (planned.Restored + planned.Removed === 0) {
+    if (planned.Failed > 0) await run(session, { ...request, DryRun: true }, printErrors);
+    else warnOfNoChange(session, request, planned);
+    return conclude(session, { ...planned, Differing: planned.Failed });
   }
   const wantsUndo = flags['no-undo'] !== true;
   if (flags.yes !== true) {
-    const undoing = wantsUndo ? 'An undo snapshot is taken first.' : 'No undo snapshot is taken.';
-    await confirm(`${target}: snapshot ${request.Snapshot} would ${planOf(preview)}. ${undoing} Continue?`);
+    const undoing = wantsUndo
+      ? 'An undo snapshot is taken first.'
+      : 'No undo snapshot is taken, so it also reverts what clients write while it runs.';
+    await confirm(`${target}: snapshot ${request.Snapshot} would ${planOf(planned)}. ${undoing} Continue?`);
   }
   const undo = wantsUndo ? await takeUndoSnapshot(session, request.Bucket) : undefined;
   const limited = undo === undefined ? request : { ...request, UndoSnapshot: String(undo) };
+  if (flags.yes !== true) await confirmChanges(session, limited, first);
   const totals = await run(session, limited, printErrors);
-  const differing = countOf(await run(session, { ...request, DryRun: true }));
-  return conclude(session, { ...totals, Differing: differing, UndoSnapshot: undo });
+  const left = await run(session, { ...request, DryRun: true });
+  const { LocksNotRestored, AclsNotRestored } = left;
+  return conclude(session, {
+    ...totals,
+    LocksNotRestored,
+    AclsNotRestored,
+    Differing: countOf(left),
+    UndoSnapshot: undo,
+  });
+}
+
+/** Asks again for as long as clients have changed the keys of the restore while a question was open. */
+async function confirmChanges(session: Session, request: Request, confirmed: Preview): Promise<void> {
+  const now = await preview(session, request);
+  if (now.digest === confirmed.digest) return;
+  await confirm(
+    `${session.target} has changed meanwhile. Snapshot ${request.Snapshot} would now ${planOf(now.totals)}. Continue?`,
+  );
+  if (request.UndoSnapshot === undefined) await confirmChanges(session, request, now);
+}
+
+async function preview(session: Session, request: Request): Promise<Preview> {
+  const [restored, removed] = [createHash('sha256'), createHash('sha256')];
+  const totals = await run(session, { ...request, DryRun: true }, (page) => {
+    for (const { Key } of page.Restored) restored.update(JSON.stringify(Key));
+    for (const { Key } of page.Removed) removed.update(JSON.stringify(Key));
+  });
+  return { totals, digest: restored.digest('hex') + removed.digest('hex') };
 }
 
 /** Runs all pages, and shows the progress on a terminal. */
@@ -100,7 +147,7 @@ async function run(
   request: Request,
   onPage: (page: Page) => void = () => undefined,
 ): Promise<Totals> {
-  const totals = { Snapshot: 0, Restored: 0, Removed: 0, Failed: 0 };
+  const totals = { Snapshot: 0, Restored: 0, Removed: 0, Failed: 0, LocksNotRestored: 0, AclsNotRestored: 0 };
   const draw = (line: string): void => (output.isTerminal ? output.draw(line) : undefined);
   try {
     for await (const page of restorePages(
@@ -111,9 +158,11 @@ async function run(
       totals.Restored += page.Restored.length;
       totals.Removed += page.Removed.length;
       totals.Failed += page.Errors.length;
+      totals.LocksNotRestored += page.LocksNotRestored ?? 0;
+      totals.AclsNotRestored += page.AclsNotRestored ?? 0;
       draw('');
       warnOfHold(page);
-      onPage(withDecodedKeys(page));
+      onPage(page);
       await outputDelivered();
       draw(
         `${target}: ${request.DryRun === true ? 'compared' : 'processed'} ${counted(countOf(totals), 'changed key')}`,
@@ -123,19 +172,6 @@ async function run(
     draw('');
   }
   return totals;
-}
-
-/** Over HTTP the keys are percent-encoded, because XML cannot carry every key. */
-function withDecodedKeys(page: Page): Page {
-  if (page.EncodingType !== 'url') return page;
-  const decoded = <Entry extends { Key: string }>(entries: Entry[]): Entry[] =>
-    entries.map((entry) => ({ ...entry, Key: decodeURIComponent(entry.Key) }));
-  return {
-    ...page,
-    Restored: decoded(page.Restored),
-    Removed: decoded(page.Removed),
-    Errors: decoded(page.Errors),
-  };
 }
 
 /** The snapshot has a unique name, so that a retry finds the one of an attempt whose reply was lost. */
@@ -160,7 +196,9 @@ async function takeUndoSnapshot({ ask, output, target }: Session, bucket: string
 }
 
 /** The comparison cannot tell a prefix that is unchanged from one that was mistyped. */
-function warnOfNoChange({ output }: Session, { Bucket, Prefix = '' }: Request, { Snapshot }: Totals): void {
+function warnOfNoChange({ output }: Session, { Bucket, Prefix = '' }: Request, totals: Totals): void {
+  if (limitsOf(totals).length > 0) return;
+  const { Snapshot } = totals;
   const Message =
     Prefix === ''
       ? `there is nothing to restore, because no key of ${Bucket} differs from snapshot ${Snapshot}.`
@@ -168,13 +206,6 @@ function warnOfNoChange({ output }: Session, { Bucket, Prefix = '' }: Request, {
   output.log(
     output.json ? JSON.stringify({ Code: 'NothingFound', Message }) : `predastore: warning: ${Message}`,
   );
-}
-
-function logErrors(output: Output, { Errors }: Page): void {
-  for (const error of Errors)
-    output.log(
-      output.json ? JSON.stringify(error) : `${onOneLine(error.Key)}: ${error.Message} (${error.Code})`,
-    );
 }
 
 function countOf({ Restored, Removed, Failed }: Totals): number {
@@ -185,14 +216,30 @@ function planOf({ Restored, Removed, Failed }: Totals): string {
   return `restore ${counted(Restored, 'object')} and remove ${Removed}${Failed === 0 ? '' : `, and fail for ${Failed}`}`;
 }
 
+function limitsOf({ LocksNotRestored: locks, AclsNotRestored: acls }: Totals): readonly string[] {
+  return [
+    ...(locks === 0
+      ? []
+      : [
+          `A restore changes no locks: the retention or legal hold of ${counted(locks, 'object')} differs from the snapshot.`,
+        ]),
+    ...(acls === 0
+      ? []
+      : [`The bucket does not permit the ACL that ${counted(acls, 'object')} had in the snapshot.`]),
+  ];
+}
+
 function conclude({ flags, target }: Session, result: Result): number {
   const { Snapshot, Restored, Removed, Failed, Differing } = result;
   const totals = `${target}: ${counted(Restored, 'object')} restored, ${Removed} removed, ${Failed} failed`;
+  const limits = limitsOf(result);
+  const equality =
+    limits.length === 0 ? `It equals snapshot ${Snapshot}.` : `It has the objects of snapshot ${Snapshot}.`;
   const verdict =
     Differing === 0
-      ? `It equals snapshot ${Snapshot}.`
+      ? equality
       : `It still differs from snapshot ${Snapshot} in ${counted(Differing, 'key')}, because of failures or writes during the restore. Use --dry-run for the list.`;
   // A mistyped prefix equals every snapshot.
-  report(flags, result, countOf(result) + Differing === 0 ? [totals] : [totals, verdict]);
+  report(flags, result, [totals, ...(countOf(result) + Differing === 0 ? [] : [verdict]), ...limits]);
   return Failed === 0 ? EXIT.ok : EXIT.failed;
 }
