@@ -20,6 +20,7 @@ export type MetadataStore = Pick<
   | 'uploads'
   | 'snapshots'
   | 'members'
+  | 'lineage'
   | 'quotas'
   | 'room'
   | 'enqueueRepair'

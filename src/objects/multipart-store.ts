@@ -190,7 +190,13 @@ export interface AbortUploadOutcome {
 }
 
 export type ListPartsOutcome =
-  | { readonly kind: 'page'; readonly upload: UploadRecord; readonly page: PartPage }
+  | {
+      readonly kind: 'page';
+      readonly upload: UploadRecord;
+      readonly page: PartPage;
+      /** It was open at a recovery and has parts. They may be all that is left of an object, so no rule aborts it. */
+      readonly isReopened: boolean;
+    }
   | { readonly kind: 'no-such-upload' };
 
 export interface CopyRequest extends ObjectLocator, Requested {

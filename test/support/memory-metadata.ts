@@ -39,6 +39,7 @@ export type Step =
 
 export class MemoryMetadata implements MetadataStore {
   readonly members = { clusterVersion: 6 };
+  readonly lineage = { history: undefined };
   revision = 0;
   readonly owed: RepairEntry[] = [];
   /** Writes that the orphan collector has marked. */

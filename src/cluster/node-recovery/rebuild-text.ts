@@ -75,10 +75,10 @@ function describeShards(report: ShardMetadataReport): readonly string[] {
         report.reassembled,
         'objects were put together from appends, the last of which may never have been committed',
       ],
-      [report.guessed, 'objects were made of uploads that may never have been completed: check their sizes'],
+      [report.guessed, 'objects were made of uploads that may never have been completed: check them'],
       [
         report.leftOpen,
-        'uploads stay open because their key has an object or another upload, or they may be replicas: complete or abort each',
+        'uploads stay open because their key has an object or another upload, or they may lack parts or be replicas: complete or abort each',
       ],
       [
         report.contested,

@@ -43,7 +43,7 @@ export const adminRecovery = operation('AdminRecovery', {
     upload: object(upload, 'The upload to end, or after which `uploads` continues.').optional(),
     after: object(cursor, 'For `expiring`: the `next` of the last reply.').optional(),
     force: flag(
-      '`complete` disregards the `obstacle`, and `accept` leaves reopened uploads to the lifecycle rules. Default false.',
+      '`complete` disregards the `obstacle`, and `accept` leaves reopened uploads open. Default false.',
     ).optional(),
   },
   reply: {
@@ -82,15 +82,11 @@ export const adminRecovery = operation('AdminRecovery', {
         obstacle: text(1024, 'Why `complete` needs `force`.').optional(),
         last_part: text(64, 'The date of its newest part.').optional(),
         left_open: oneOf(
-          ['idle', 'replica'],
-          'Why it is not taken for a lost object. Such an upload does not block `accept`.',
-        ).optional(),
-        abort_date: text(
-          64,
-          'From when a lifecycle rule may abort it, once the recovery is accepted.',
+          ['idle', 'replica', 'partial'],
+          'Why it is not taken for a lost object. `partial`: its parts do not show that they are all there. Such an upload does not block `accept`.',
         ).optional(),
       }),
-      'For `uploads`: those that were open at the recovery and have parts. Empty after the last one.',
+      'For `uploads`: those that were open at the last recovery and have parts. No lifecycle rule aborts them. Empty after the last one.',
     ).optional(),
     expiring: list(
       500,

@@ -1,6 +1,7 @@
 // Lists, completes and aborts the multipart uploads that were open when the metadata was recovered. Shards do
-// not show whether an upload was completed, so one that is neither idle nor a replica may have been an object
-// (objects/recovery/upload-outcomes.ts). The others are left open: they are listed, but need no decision.
+// not show whether an upload was completed, so objects/recovery/upload-outcomes.ts decides which ones are taken
+// for lost objects. The others are left open: they are listed, but need no decision. No lifecycle rule aborts
+// any of them, also after the acceptance.
 //
 // Invariants:
 //   1. A completed upload gets its own locks, or else the default retention of its bucket.
@@ -17,10 +18,10 @@ import { serviceCaller } from '../../contracts/event-caller.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import type { ProvisionalRecovery } from '../../metadata/recovery/provisional-recovery.ts';
-import { calendarOf, rulesOf, uploadExpiry } from '../../objects/expiry.ts';
 import { defaultRetention } from '../../objects/object-lock.ts';
 import type { Replica } from '../../objects/object-store.ts';
 import {
+  doubtAboutParts,
   guessedVersionId,
   idleName,
   isReplica,
@@ -31,13 +32,13 @@ import type { FeatureContext } from '../feature.ts';
 
 type UploadName = NonNullable<RequestOf<'AdminRecovery'>['upload']>;
 type Listed = NonNullable<ReplyOf<'AdminRecovery'>['uploads']>[number];
-type Stores = Pick<FeatureContext, 'config' | 'metadata' | 'multipart' | 'objects' | 'time'>;
+type Stores = Pick<FeatureContext, 'metadata' | 'multipart' | 'objects' | 'time'>;
 
 interface Reopened {
   readonly bucket: BucketRecord;
   readonly upload: UploadRecord;
   readonly parts: readonly PartRecord[];
-  readonly leftOpen: keyof typeof LEFT_OPEN | undefined;
+  readonly leftOpen: Listed['left_open'];
 }
 
 const PAGE_ROWS = 500;
@@ -154,9 +155,11 @@ export class ReopenedUploads {
       this.#isRolledBack(revision) ||
       upload.idleAfter !== undefined ||
       this.#reportedIdle.has(idleName(bucket.name, upload, parts));
+    const partial = doubtAboutParts(parts) === undefined ? undefined : 'partial';
+    const leftOpen = isIdle ? 'idle' : partial;
     // An object of the upload proves its completion.
-    const isLeft = isIdle && (await objects.get(address))?.record.upload !== upload.id;
-    return { ...reopened, leftOpen: isLeft ? 'idle' : undefined };
+    const isLeft = leftOpen !== undefined && (await objects.get(address))?.record.upload !== upload.id;
+    return { ...reopened, leftOpen: isLeft ? leftOpen : undefined };
   }
 
   /**
@@ -172,9 +175,6 @@ export class ReopenedUploads {
     const { bucket, upload, parts, leftOpen } = reopened;
     const obstacle = await this.#obstacleTo(reopened);
     const retention = upload.retention ?? defaultRetention(bucket.settings?.objectLock, 0);
-    const calendar = calendarOf(this.#stores.config.maintenance.lifecycle);
-    const begun = { key: upload.key, initiatedMs: isoTimeMs(upload.initiated) };
-    const abort = uploadExpiry(rulesOf(bucket), begun, calendar);
     return {
       ...{ bucket: bucket.name, key: upload.key, upload_id: upload.id, parts: parts.length },
       size: parts.reduce((sum, { size }) => sum + size, 0),
@@ -182,7 +182,6 @@ export class ReopenedUploads {
       last_part: lastPartTime(parts),
       ...(obstacle !== undefined && { obstacle }),
       ...(leftOpen !== undefined && { left_open: leftOpen }),
-      ...(abort !== undefined && { abort_date: new Date(abort.atMs).toISOString() }),
     };
   }
 
@@ -192,7 +191,7 @@ export class ReopenedUploads {
     const isOlder = other !== undefined && other.modified <= lastPartTime(parts);
     const isVersioned = bucket.versioning !== undefined;
     if (other !== undefined && !isOlder && !isVersioned) return NEWER_OBJECT;
-    if (leftOpen !== undefined) return LEFT_OPEN[leftOpen];
+    if (leftOpen !== undefined) return leftOpen === 'partial' ? doubtAboutParts(parts) : LEFT_OPEN[leftOpen];
     const doubt = await this.#doubtAbout(bucket, upload, parts);
     return doubt ?? (isOlder ? `it would ${isVersioned ? 'hide' : 'replace'} an older object` : undefined);
   }
@@ -202,8 +201,6 @@ export class ReopenedUploads {
     upload: UploadRecord,
     parts: readonly PartRecord[],
   ): Promise<string | undefined> {
-    const gap = parts.findIndex(({ number }, at) => number !== at + 1);
-    if (gap >= 0) return `part ${gap + 1} is missing`;
     if (isoTimeMs(lastPartTime(parts)) > isoTimeMs(this.#recovery.since))
       return 'a part is dated after the recovery, so its client may still be uploading';
     return (await this.#mayBeUnrecordedReplica(bucket, upload))

@@ -63,10 +63,7 @@ export function startRecovery(node: FeatureContext, { clock, logger }: Runtime) 
     if (action === 'expiring')
       return { ...state, ...(recovery && (await listExpiring(sources, recovery, request.after))) };
     if (action === 'deletions' || action === 'node') return { ...state, ...(await find(action)) };
-    return {
-      ...state,
-      ...(await onUploads(recovery && (await uploadsOf(node, recovery)), request, logger)),
-    };
+    return { ...state, ...(await onUploads(await uploadsOf(node, recovery), request, logger)) };
   };
   return {
     handlers: () => resultHandlers({ AdminRecovery: answer }),
@@ -78,9 +75,16 @@ export function startRecovery(node: FeatureContext, { clock, logger }: Runtime) 
   } satisfies Feature;
 }
 
-async function uploadsOf(node: FeatureContext, recovery: ProvisionalRecovery): Promise<ReopenedUploads> {
-  const report = recovery.reportedBy === node.self ? await readReport(node) : undefined;
-  return new ReopenedUploads(node, recovery, report?.idle?.names ?? []);
+/** The uploads of the last recovery stay after its acceptance. */
+async function uploadsOf(
+  node: FeatureContext,
+  provisional: ProvisionalRecovery | undefined,
+): Promise<ReopenedUploads | undefined> {
+  const { history } = node.metadata.lineage;
+  const recovery: ProvisionalRecovery | undefined =
+    provisional ?? (history && { v: 1, since: new Date(history.sinceMs).toISOString(), upTo: history.upTo });
+  const report = recovery?.reportedBy === node.self ? await readReport(node) : undefined;
+  return recovery && new ReopenedUploads(node, recovery, report?.idle?.names ?? []);
 }
 
 async function onUploads(
@@ -90,7 +94,7 @@ async function onUploads(
 ): Promise<Pick<Reply, 'uploads' | 'refusal'>> {
   if (action === 'uploads') return { uploads: (await uploads?.list(UPLOADS_PER_REPLY, upload)) ?? [] };
   if (upload === undefined) throw invalidRequest('This action needs `upload`.');
-  if (uploads === undefined) return { refusal: 'no recovery is provisional' };
+  if (uploads === undefined) return { refusal: 'the metadata has never been recovered' };
   const refusal = await (action === 'complete' ? uploads.complete(upload, force) : uploads.abort(upload));
   if (refusal !== undefined) return { refusal };
   logger.info('the operator has ended a reopened upload', { action, ...upload });
@@ -99,9 +103,9 @@ async function onUploads(
 
 async function accept(node: FeatureContext, { force = false }: Request, logger: Logger): Promise<void> {
   const recovery = await node.recovery.read();
-  if (recovery && !force && (await (await uploadsOf(node, recovery)).needsDecision()))
+  if (recovery && !force && (await (await uploadsOf(node, recovery))?.needsDecision()))
     throw invalidRequest(
-      'Reopened uploads may have been complete objects, and a lifecycle rule could abort them. ' +
+      'Reopened uploads may have been complete objects, which clients cannot read yet. ' +
         '"predastore recovery status" lists them. Complete or abort them first, or add --keep-uploads.',
     );
   await node.recovery.accept();

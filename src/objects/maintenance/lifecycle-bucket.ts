@@ -349,18 +349,19 @@ export class BucketWalk {
     if (!this.#isDue(due)) return;
     void this.#begin(key, async () => {
       const upload = { bucket: this.#bucket, key, uploadId: id };
-      if (due.ruleId === DEFAULT_ABORT.ID && !(await this.#isAbandoned(upload))) return;
+      if (!(await this.#isAbandoned(upload, due.ruleId))) return;
       const outcome = this.#isInForce() ? await this.#parts.multipart?.abort(upload) : undefined;
       this.#count(outcome?.kind === 'aborted' ? 'uploads' : 'passedOver', key, due);
     });
   }
 
-  /** The default rule spares a slow upload: each part must be old enough too. */
-  async #isAbandoned(upload: UploadLocator): Promise<boolean> {
+  /** Every rule spares a reopened upload. The default rule also spares a slow one, which has a recent part. */
+  async #isAbandoned(upload: UploadLocator, ruleId: string): Promise<boolean> {
     const { multipart, calendar } = this.#parts;
     for (let after = 0; ;) {
       const listed = await multipart?.listParts(upload, after, PAGE_ROWS);
-      if (listed?.kind !== 'page') return false;
+      if (listed?.kind !== 'page' || listed.isReopened) return false;
+      if (ruleId !== DEFAULT_ABORT.ID) return true;
       for (const { record } of listed.page.parts) {
         const part = { key: upload.key, initiatedMs: isoTimeMs(record.modified) };
         if (!this.#isDue(uploadExpiry(this.#rules, part, calendar))) return false;

@@ -122,10 +122,12 @@ async function listParts(
   after: number,
   limit: number,
 ): Promise<ListPartsOutcome> {
-  const { uploads } = context.metadata;
+  const { uploads, lineage } = context.metadata;
   const address = uploadAddressOf(request);
   const page = await uploads.parts(address, after, limit);
   const upload = await uploads.get(address);
   if (upload === undefined) return { kind: 'no-such-upload' };
-  return { kind: 'page', upload: upload.record, page };
+  const hasParts = after > 0 || page.truncated || page.parts.length > 0;
+  const isReopened = hasParts && upload.revision <= (lineage.history?.upTo ?? 0);
+  return { kind: 'page', upload: upload.record, page, isReopened };
 }

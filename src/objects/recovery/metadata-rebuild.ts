@@ -77,7 +77,13 @@ import { NameList, type NamedKeys } from './name-list.ts';
 import { keepReplacedObjects, type KeptOriginals } from './replaced-objects.ts';
 import type { SnapshotsReport } from './snapshot-loader.ts';
 import { StreamReplay, type TruncatedStream } from './stream-replay.ts';
-import { guessedObject, IdleUploads, isReplica, recordsReplicas } from './upload-outcomes.ts';
+import {
+  doubtAboutParts,
+  guessedObject,
+  IdleUploads,
+  isReplica,
+  recordsReplicas,
+} from './upload-outcomes.ts';
 import { ViewFiller } from './view-filler.ts';
 import { WriteFates } from './write-fates.ts';
 import { CLOCK_SLACK_MS, withAscendingIds, type WriteOrder } from './write-order.ts';
@@ -533,7 +539,7 @@ class MetadataRebuild {
     const { completesUploads, isReplicationScope, view } = this.#plan;
     if (!completesUploads || this.#replay?.hasUpload(upload.id) === true) return false;
     if (isReplica(upload, (id) => view.decoded.accessKeys.get(id)?.record, isReplicationScope)) return false;
-    return !this.#idle.isIdle(upload, parts) && parts.every(({ number }, at) => number === at + 1);
+    return !this.#idle.isIdle(upload, parts);
   }
 
   #findUploads(): void {
@@ -551,7 +557,7 @@ class MetadataRebuild {
     }
   }
 
-  /** Stores the object of an upload, unless R3 forbids it or the upload may be a replica. */
+  /** Stores the object of an upload, unless R3 forbids it, or the upload may lack parts or be a replica. */
   async #tryGuess(bucketId: string, upload: UploadRecord, parts: readonly PartRecord[]): Promise<boolean> {
     await this.#filler.flush();
     const { key } = upload;
@@ -563,7 +569,8 @@ class MetadataRebuild {
       guess.versionId === undefined
         ? current === undefined && uploads.length <= 1
         : current === undefined || uploads.includes(current.upload ?? '') || byAge(guess, current) < 0;
-    const isAllowed = hidesNothing && !this.#mayBeReplica(bucketId, upload);
+    const isAllowed =
+      hidesNothing && doubtAboutParts(parts) === undefined && !this.#mayBeReplica(bucketId, upload);
     (isAllowed ? this.#guesses.guessed : this.#guesses.leftOpen).add(this.#nameOf(bucketId, key));
     if (isAllowed) await this.#restoreKey(bucketId, key, [guess]);
     return isAllowed;

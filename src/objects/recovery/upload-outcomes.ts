@@ -2,8 +2,9 @@
 //
 // A completion writes no shard, so the evidence is indirect. An upload is not taken for an object if
 //   - it is idle: the stream has it open at its end, or the source of the recovery has all its parts, and the
-//     last one had arrived more than IDLE_MS before; or
-//   - it is a replica. Its origin sends it again, with its own version id.
+//     last one had arrived more than IDLE_MS before;
+//   - it is a replica. Its origin sends it again, with its own version id; or
+//   - its parts do not show that they are all there.
 //
 // Invariants:
 //   1. Only evidence makes an upload idle. A part that comes from the shards ends that state.
@@ -11,7 +12,7 @@
 
 import { createHash } from 'node:crypto';
 import { composeVersionId } from '../../base/core/ids.ts';
-import { MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
+import { MULTIPART_PARTS_MAX, PART_BYTES_MIN } from '../../base/core/limits.ts';
 import { isoTimeMs } from '../../base/core/time-text.ts';
 import { VERSION_5, VERSION_6, type VersionRecord } from '../../contracts/cluster-version.ts';
 import type { AccessKeyRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
@@ -56,6 +57,20 @@ export function isReplica(
 /** Whether the upload would say so if it were a replica. */
 export function recordsReplicas({ initiated }: UploadRecord, version: VersionRecord | undefined): boolean {
   return versionAt(initiated, version) >= VERSION_6;
+}
+
+/**
+ * Why the parts, in the order of their numbers, may be only a piece of the object. Undefined if the last one
+ * ends it: it is too small for another to follow, or it is shorter than the several equal parts before it.
+ */
+export function doubtAboutParts(parts: readonly PartRecord[]): string | undefined {
+  const gap = parts.findIndex(({ number }, at) => number !== at + 1);
+  if (gap >= 0) return `part ${gap + 1} is missing`;
+  const sizes = parts.map(({ size }) => size);
+  const last = sizes.pop() ?? 0;
+  // A client that divides an object evenly sends parts that differ by one byte.
+  const isRemainder = sizes.length > 1 && sizes.every((size) => size === sizes[0] && size > last + 1);
+  return last < PART_BYTES_MIN || isRemainder ? undefined : `parts after part ${parts.length} may be missing`;
 }
 
 export function lastPartTime(parts: readonly PartRecord[]): string {

@@ -141,7 +141,7 @@ test('a completed upload has its locks, and neither hides nor replaces a later o
   });
   const [{ upload_id: id }] = (await first.json('recover', 'status')).uploads;
   expect((await first.predastore('recovery', 'complete', '--upload', id, '--force', '--yes')).code).toBe(1);
-  await followRemedy(first, report, 'Check their sizes, and run', async ({ run }) => {
+  await followRemedy(first, report, 'Their parts show that they are all there, so run', async ({ run }) => {
     for (const { upload_id: ID } of (await first.json('recovery', 'status')).uploads)
       await run('predastore recovery abort', { values: { ID }, append: '--yes' });
   });

@@ -64,8 +64,13 @@ export async function awaitRules(context: Context): Promise<void> {
   await operator.recovery.endHolds();
   // What the rules wrongly delete shows only once they have run.
   if (wasHeld) await context.site.time.sleep(RULES_RUN_MS);
-  await clients.do((workload) => workload.dated.check({ awaitsRules: true }));
+  await checkDueItems(context);
   await clients.check();
+}
+
+async function checkDueItems({ clients, operator }: Context): Promise<void> {
+  await clients.do(({ dated }) => dated.keepUploads(operator.recovery.keptUploads));
+  await clients.do(({ dated }) => dated.check({ awaitsRules: true }));
 }
 
 /** The nodes run for that long without any event. */
@@ -137,7 +142,7 @@ async function leaveUnattended({ site, clients, operator }: Context): Promise<vo
   await clients.do((workload) => workload.pause());
   site.note('9 days pass with the wrong clock');
   site.time.skippedMs += UNATTENDED_MS;
-  await clients.do(({ dated }) => dated.check({ awaitsRules: true }));
+  await checkDueItems(context);
   await clients.do((workload) => workload.run());
 }
 

@@ -394,6 +394,7 @@ async function writeUntilPowerCut(context: Context): Promise<void> {
   const { site, clients, chance } = context;
   await clients.do(({ dated }) => dated.changeAfterBackup());
   await clients.observe();
+  if (context.isThorough) await clients.do(({ observer }) => observer.interruptUpload());
   await writeBriefly(context);
   await site.time.sleep(chance.pick([1_000, VIEW_LAG_MS]));
   if (context.isThorough) await clients.do(({ dated }) => dated.check());

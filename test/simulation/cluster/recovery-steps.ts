@@ -19,6 +19,8 @@ interface RecoveryOptions {
 }
 
 export class RecoverySteps {
+  /** The buckets in which the operator has accepted a recovery with open uploads. */
+  readonly keptUploads = new Set<string>();
   readonly #site: Site;
   readonly #chance: SeededChance;
   readonly #lostHosts: ReadonlySet<Host>;
@@ -104,6 +106,7 @@ export class RecoverySteps {
     const site = this.#site;
     if (!(await this.isHeldBy('recovery'))) return this.#acceptOrphans();
     this.#noteRemedy('recovery accept');
+    for (const { bucket } of await this.#reopenedUploads()) this.keptUploads.add(bucket);
     const accept = ['recovery', 'accept', '--yes'];
     const { code, stderr } = await site.run(site.console!, ...accept);
     if (code !== 0) await site.insist(...accept, ...(stderr.match(/--keep-uploads/) ?? []));

@@ -24,7 +24,7 @@ export function listParts(parts: ServiceParts): TypedHandler<'ListParts'> {
     const locator = await locateUpload(parts, call, request, 's3:ListMultipartUploadParts');
     const outcome = await parts.multipart.listParts(locator, after, limit);
     if (outcome.kind === 'no-such-upload') throw noSuchUpload(request.UploadId);
-    const { upload, page } = outcome;
+    const { upload, page, isReopened } = outcome;
     const listed = page.parts.map(({ record }): Part => ({
       PartNumber: record.number,
       LastModified: record.modified,
@@ -42,7 +42,7 @@ export function listParts(parts: ServiceParts): TypedHandler<'ListParts'> {
       MaxParts: limit,
       IsTruncated: page.truncated,
       ...describeUpload(parts, upload, locator.bucket),
-      ...abortFieldsOf(locator.bucket, upload),
+      ...(!isReopened && abortFieldsOf(locator.bucket, upload)),
     };
     return { result };
   };

@@ -50,15 +50,11 @@ const SECTIONS: Readonly<Record<string, readonly [string, string]>> = {
   ],
   uploads: [
     'Reopened uploads, which may have been complete objects',
-    'Check their sizes, and run "predastore recovery complete --all". If it keeps one, it says why; --upload ID --force overrides that. Remove those that you do not want with "predastore recovery abort --upload ID".',
+    'Their parts show that they are all there, so run "predastore recovery complete --all". If it keeps one, it says why; --upload ID --force overrides that. Remove those that you do not want with "predastore recovery abort --upload ID".',
   ],
   'left-open': [
-    'Uploads that stay open, because they were idle or are replicas',
-    'They do not block the acceptance, after which a lifecycle rule may delete their data. If a client did complete one, name it before you accept: "predastore recovery complete --upload ID --force".',
-  ],
-  'expiring-uploads': [
-    'Open uploads that lifecycle rules will abort',
-    'Until then, a client can still complete one. To keep them longer, change the rule.',
+    'Uploads that stay open, and that no lifecycle rule aborts',
+    'They do not block the acceptance. If the owner of one confirms its size, run "predastore recovery complete --upload ID --force". Then free the space of the others with "predastore recovery abort --all".',
   ],
   lost: ['Objects that cannot be read', '"predastore lost list" has the details.'],
   unrestored: ['Later writes that could not be restored', 'Upload them again, unless they were deleted.'],
@@ -144,12 +140,6 @@ export function leftOpenLines(uploads: readonly Upload[]): readonly string[] {
   return uploads.length === 0 ? [] : sectionOf('left-open', [uploadsFinding('left-open', uploads)]);
 }
 
-export function abortedByRulesLines(uploads: readonly Upload[]): readonly string[] {
-  return uploads.length === 0
-    ? []
-    : sectionOf('expiring-uploads', [uploadsFinding('expiring-uploads', uploads)]);
-}
-
 /** The newest come first, because a client is most likely to have completed those. */
 function uploadsFinding(kind: string, uploads: readonly Upload[]): Finding {
   const newest = uploads.toSorted((a, b) => (b.last_part ?? '').localeCompare(a.last_part ?? ''));
@@ -194,7 +184,6 @@ export function uploadLine(upload: Upload, remark: string | undefined): string {
     `${bytesText(upload.size)} in ${counted(upload.parts, 'part')}`,
     ...(upload.last_part === undefined ? [] : [`last part ${toSeconds(upload.last_part)}`]),
     ...(upload.locked ? ['locked'] : []),
-    ...(upload.abort_date === undefined ? [] : [`a rule aborts it from ${toSeconds(upload.abort_date)}`]),
     ...(remark === undefined ? [] : [remark]),
   ];
   return `${upload.upload_id}  ${upload.bucket} ${JSON.stringify(upload.key)}  ${notes.join('; ')}`;

@@ -13,7 +13,6 @@ import { processOutput, writeLines } from '../store/output.ts';
 import { confirm } from './confirm.ts';
 import { printOutcome, withCalls, type NodeCalls, type Outcome } from './node-calls.ts';
 import {
-  abortedByRulesLines,
   leftOpenLines,
   NOT_PROVISIONAL,
   reportLines,
@@ -191,12 +190,9 @@ async function endUploads(cluster: Cluster, action: 'complete' | 'abort', flags:
 async function accept(cluster: Cluster, flags: Flags): Promise<Outcome> {
   const { calls, nodes, state } = cluster;
   if (!state.provisional) return { json: { accepted: false, silent_nodes: [] }, lines: [NOT_PROVISIONAL] };
-  const aborted = (await reopenedUploads(cluster)).filter((one) => one.abort_date !== undefined);
-  const aborts = aborted.length > 0 ? `, which will abort ${counted(aborted.length, 'open upload')}` : '';
+  const open = await reopenedUploads(cluster);
   if (flags.yes !== true)
-    await confirm(
-      `Run the restored rules${aborts}, and delete all shards that no object uses, also on held disks?`,
-    );
+    await confirm('Run the restored rules, and delete all shards that no object uses, also on held disks?');
   await ask(cluster, { action: 'accept', force: flags['keep-uploads'] === true });
   await Promise.all(nodes.map((node) => calls.ask(node, 'AdminRecovery', { action: 'accept', force: true })));
   const answers = await Promise.all(
@@ -207,11 +203,7 @@ async function accept(cluster: Cluster, flags: Flags): Promise<Outcome> {
   const silent = answers.flatMap(({ node, kind }) => (kind === 'silent' ? node : []));
   const later = `No answer came from ${nodeList(silent)}. When such a node is back, "predastore status" says what it still holds.`;
   return {
-    json: { accepted: true, silent_nodes: silent, expiring_uploads: aborted },
-    lines: [
-      'The recovery is accepted.',
-      ...(silent.length > 0 ? [later] : []),
-      ...abortedByRulesLines(aborted),
-    ],
+    json: { accepted: true, silent_nodes: silent, left_open: open },
+    lines: ['The recovery is accepted.', ...(silent.length > 0 ? [later] : []), ...leftOpenLines(open)],
   };
 }

@@ -12,7 +12,7 @@ export const RECOVER = {
     '--without ID...': 'do not wait for this node, which is lost',
     '--replace-view': 'give up the view of this node',
     '--rebuild': 'give up every view and the stream, and use a backup and the shards',
-    '--complete-uploads': 'in a rebuild, make objects of multipart uploads that may have been completed',
+    '--complete-uploads': 'in a rebuild, make objects of multipart uploads that show all their parts',
     '--apply': 'recover, instead of only reporting',
     ...JSON_OPTION,
     '--config-dir DIR': ACCESS.options['--config-dir DIR'],

@@ -25,7 +25,7 @@ export const RECOVERY = {
       summary: 'make objects of reopened multipart uploads, with their locks',
       options: {
         ...SELECTION,
-        '--all': 'every reopened upload, except idle ones and replicas',
+        '--all': 'every reopened upload that shows all its parts, except idle ones and replicas',
         '--force': 'also if it replaces or hides an older object, or may lack parts',
       },
     },
@@ -33,7 +33,7 @@ export const RECOVERY = {
     accept: {
       summary: 'let the nodes delete again, and give up the shards that no object uses',
       options: {
-        '--keep-uploads': 'leave reopened uploads open, although lifecycle rules may abort them',
+        '--keep-uploads': 'leave reopened uploads open, although they may have been objects',
         ...CONFIRMATION,
       },
     },

@@ -125,7 +125,11 @@ const HISTORY: Bugs = {
   'sequencers-repeat': [['src/features/events/sequencer.ts', 'BigInt(sinceMs) *', '0n *']],
   // `recovery complete --all` makes objects of uploads that were abandoned long before.
   'abandoned-upload-completed': [
-    ['src/features/recovery/reopened-uploads.ts', "isLeft ? 'idle' : undefined", 'undefined'],
+    ['src/features/recovery/reopened-uploads.ts', "isIdle ? 'idle' : partial", 'partial'],
+  ],
+  // It also makes objects of uploads whose last parts were never sent.
+  'truncated-upload-completed': [
+    ['src/objects/recovery/upload-outcomes.ts', 'last < PART_BYTES_MIN || isRemainder', 'true'],
   ],
   // The report does not name the objects that a lost move or tag exposes to a rule.
   'report-omits-expiring': [

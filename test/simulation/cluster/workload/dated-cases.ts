@@ -24,6 +24,8 @@ export interface Item {
   readonly mayStay?: true;
   /** No shard records it, so a rebuild without a backup loses it (docs/reference/recovered-data.md). */
   readonly isOnlyInMetadata?: true;
+  /** It is an open upload, which no rule may abort after a recovery. */
+  readonly isUpload?: true;
   /** A client deletes it, and not a task of the cluster. */
   readonly isDeletedByClient?: true;
   /** What its owner does after a recovery, before the operator accepts that. Only the report can prompt it. */
@@ -115,12 +117,12 @@ export const DATED_CASES: Readonly<Record<string, (bucket: CaseBucket, days: num
   'an open upload': async (bucket, DaysAfterInitiation) => {
     await bucket.create({ rule: { AbortIncompleteMultipartUpload: { DaysAfterInitiation } } });
     const [dueMs, upload] = [inDays(DaysAfterInitiation), await bucket.beginUpload()];
-    return { dueMs, exists: upload.isOpen };
+    return { dueMs, exists: upload.isOpen, isUpload: true };
   },
   'an abandoned upload under the default rule': async (bucket) => {
     await bucket.send('CreateBucket', { Bucket: bucket.name, AbortAbandonedUploads: true });
     const [dueMs, upload] = [inDays(7), await bucket.beginUpload()];
-    return { dueMs, exists: upload.isOpen };
+    return { dueMs, exists: upload.isOpen, isUpload: true };
   },
   'a locked version that a rule would delete': async (bucket, days) => {
     await bucket.create({ hasLock: true, rule: NONCURRENT });

@@ -79,6 +79,12 @@ export class DatedItems {
     }
   }
 
+  /** A recovery has reopened the uploads in these buckets, so they must stay. */
+  keepUploads(buckets: ReadonlySet<string>): void {
+    for (const [bucket, item] of this.#items)
+      if (item.isUpload && buckets.has(bucket.name)) this.#items.set(bucket, { ...item, dueMs: Infinity });
+  }
+
   excuse(name: string): void {
     for (const bucket of this.#items.keys()) if (bucket.name === name) this.#items.delete(bucket);
   }

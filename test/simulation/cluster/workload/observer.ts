@@ -2,11 +2,12 @@
 // and after each disaster, and judges only by its own notes.
 //
 // Invariants:
-//   1. A client has completed every object. An upload that was abandoned long before a disaster never becomes one.
+//   1. A client has completed every object. An upload that was abandoned or interrupted never becomes one.
 //   2. No revoked session works (observed-sessions.ts).
 //   3. The numbers of snapshots ascend, and the name of a snapshot's bucket never serves other bytes.
 //   4. The sequencers of a key's events ascend as text with the writes, so none stands for two writes.
 
+import { MIB, PART_BYTES_MIN } from '../../../../src/base/core/limits.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import type { ObjectEvent } from '../../../../src/contracts/messages.ts';
 import { CaseBucket } from './case-bucket.ts';
@@ -37,11 +38,14 @@ export class Observer {
   }
 
   /** Sends the first part of a file, and never the rest. */
-  async abandonUpload(): Promise<void> {
-    const bucket = await this.#prepare();
-    const object = { Bucket: bucket.name, Key: 'abandoned' };
-    const { UploadId } = await bucket.insist('CreateMultipartUpload', object);
-    await bucket.insist('UploadPart', { ...object, UploadId, PartNumber: 1 }, this.#newBody());
+  abandonUpload(): Promise<void> {
+    return this.#sendFirstPart('abandoned', this.#newBody());
+  }
+
+  /** Sends the first of several parts just before a disaster. The real size of a part would fill the disks. */
+  async interruptUpload(): Promise<void> {
+    if (PART_BYTES_MIN < MIB)
+      await this.#sendFirstPart('interrupted', this.#world.contents.create(PART_BYTES_MIN));
   }
 
   /** Checks every invariant, and adds to its notes. `addresses` are those of the nodes that serve. */
@@ -68,6 +72,13 @@ export class Observer {
     const { bucket } = this.#own!;
     const { reply } = await bucket.answerTo('GetBucketTagging', { Bucket: bucket.name });
     return reply?.TagSet[0]?.Value !== String(this.#changes);
+  }
+
+  async #sendFirstPart(Key: string, body: Buffer): Promise<void> {
+    const bucket = await this.#prepare();
+    const object = { Bucket: bucket.name, Key };
+    const { UploadId } = await bucket.insist('CreateMultipartUpload', object);
+    await bucket.insist('UploadPart', { ...object, UploadId, PartNumber: 1 }, body);
   }
 
   /** A disaster may have taken the bucket or its settings. */

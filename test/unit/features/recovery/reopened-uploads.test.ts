@@ -9,17 +9,23 @@ import { decodePart, decodeUpload, encodeRecord } from '../../../../src/metadata
 import { RECOVERY_SUBJECT } from '../../../../src/metadata/recovery/provisional-recovery.ts';
 import * as subjects from '../../../../src/metadata/subjects.ts';
 import { scanParts, scanUploads } from '../../../../src/metadata/view/upload-listing.ts';
+import { AWS_CALENDAR } from '../../../../src/objects/expiry.ts';
+import { BucketWalk } from '../../../../src/objects/maintenance/lifecycle-bucket.ts';
 import { addLaterWrites } from '../../../../src/objects/recovery/later-writes.ts';
 import { rebuildMetadata } from '../../../../src/objects/recovery/metadata-rebuild.ts';
 import { embeddedBucketOf } from '../../../../src/objects/write/embedded-record.ts';
 import { ObjectBench } from '../../../support/object-bench.ts';
+import { timeOf } from '../../../support/open-gate.ts';
 import * as bench from '../../../support/rebuild-bench.ts';
+import { unlimitedScheduler } from '../../../support/scheduler.ts';
 import { benchOn } from '../../../support/service-bench.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 bench.useRebuildBench();
 
 const { BUCKET, NODES } = bench;
 const AT = Date.parse('2026-06-01T00:00:00Z');
+const MIB = 2 ** 20;
 const [MINUTE, HOUR] = [60_000, 3_600_000];
 const STREAM = '2026-01-01T00:00:00.000Z';
 const iso = (timeMs) => new Date(timeMs).toISOString();
@@ -41,7 +47,7 @@ const SITE_KEY = [
 let uploadCount = 0;
 
 /** Stores the shards of an upload with a part for each time, and returns its records. */
-function upload(key, times, more = {}, ofPart = {}) {
+function upload(key, times, more = {}, ofPart = {}, ofParts = []) {
   const id = String((uploadCount += 1)).padStart(32, '0');
   const of = {
     v: 1,
@@ -57,6 +63,7 @@ function upload(key, times, more = {}, ofPart = {}) {
   const parts = times.map((timeMs, at) => {
     const { size, modified, blobs } = bench.objectOf(bench.blobAt(timeMs, uploadCount));
     const record = { v: 1, number: at + 1, size, etag: '1'.repeat(32), modified, blobs, request: 'q' };
+    Object.assign(record, ofParts[at]);
     bench.found(blobs[0].write, { bucket: 'b1', key, in: embeddedBucketOf(BUCKET), upload: id, of, record });
     return [subjects.partSubject('b1', id, at + 1), { ...record, ...ofPart }];
   });
@@ -104,7 +111,6 @@ function served(report?, versions = []) {
   const completed = [];
   const query = { bucketId: 'b1', prefix: '', delimiter: '', keyMarker: '', uploadIdMarker: '', limit: 99 };
   const stores = {
-    config: { maintenance: { lifecycle: {} } },
     time: { latestMs: () => AT + HOUR },
     multipart: { complete: async (request) => completed.push(request) && { kind: 'completed' } },
     objects: { listVersions: async () => ({ kind: 'page', page: { entries: versions } }) },
@@ -146,7 +152,7 @@ function history(clusterVersion) {
     ...upload('resumed by a slow clock', [AT - HOUR, AT - 2 * MINUTE]).slice(0, 2),
     ...(isRecorded
       ? upload('slow part', [AT - HOUR], {}, { arrived: iso(AT - 1_000) })
-      : upload('slow part', [AT - HOUR], {}, { size: 2 ** 30 })),
+      : upload('slow part', [AT - 2 * MINUTE], {}, { size: 4 * MIB })),
   ];
 }
 
@@ -273,13 +279,81 @@ test.each([4, '4, raised'])('an earlier recovery may have reopened an upload of 
   });
 });
 
-test('an upload of an archive stays open, and the list says when a rule will abort it', async () => {
-  const Rules = [{ ID: 'a', Status: 'Enabled', AbortIncompleteMultipartUpload: { DaysAfterInitiation: 1 } }];
-  const bucket = [subjects.bucketSubject(BUCKET.name), { ...BUCKET, settings: { lifecycle: { Rules } } }];
-  await commit([version(6), bucket, ...upload('k', [AT - HOUR, AT])]);
-  expect(await served().uploads.list(9)).toMatchObject([
-    { left_open: 'idle', last_part: iso(AT), abort_date: iso(AT + 24 * HOUR) },
-  ]);
+test('an upload of an archive stays open', async () => {
+  await commit([version(6), ...upload('k', [AT - HOUR, AT])]);
+  expect(await served().uploads.list(9)).toMatchObject([{ left_open: 'idle', last_part: iso(AT) }]);
+});
+
+describe.each([
+  ['a small last part', [8, 8, 1], true],
+  ['one small part', [4], true],
+  ['a remainder after equal parts', [64, 64, 30], true],
+  ['equal parts', [8, 8], false],
+  ['one part that another may follow', [5], false],
+  ['parts of any size', [7, 9, 6], false],
+  ['two parts of any size', [7, 6], false],
+  ['an even division', [8 + 1 / MIB, 8 + 1 / MIB, 8], false],
+  ['a gap', [8, undefined, 1], false],
+])('an upload with %s', (_name, sizes, isWhole) => {
+  const send = () => {
+    const parts = sizes.flatMap((size, at) => (size ? { number: at + 1, size: size * MIB } : []));
+    upload(
+      'k',
+      parts.map((_part, at) => AT + at),
+      {},
+      {},
+      parts,
+    );
+  };
+
+  test(`${isWhole ? 'becomes' : 'needs force to become'} an object, and is listed`, async () => {
+    send();
+    const report = await bench.rebuild();
+    expect(await verdicts(report)).toEqual({ k: isWhole ? 'reopened' : 'partial' });
+    const { uploads, completed } = served(report);
+    expect(await uploads.needsDecision()).toBe(isWhole);
+    await uploads.complete((await uploads.list(1))[0], false);
+    expect(completed).toHaveLength(isWhole ? 1 : 0);
+  });
+
+  test('is judged in the same way by --complete-uploads', async () => {
+    send();
+    expect((await bench.rebuild(true))[isWhole ? 'guessed' : 'leftOpen'].names).toEqual(['kept/k']);
+  });
+});
+
+test('no rule aborts an upload that had parts at a recovery, and clients are told no date', async () => {
+  const stores = new ObjectBench();
+  const { metadata, multipart } = stores;
+  const service = await benchOn(stores);
+  const Rules = [
+    { Status: 'Enabled', Filter: {}, AbortIncompleteMultipartUpload: { DaysAfterInitiation: 1 } },
+  ];
+  await service.ask('PutBucketLifecycleConfiguration', {
+    Bucket: 'photos',
+    LifecycleConfiguration: { Rules },
+  });
+  const bucket = await service.buckets.head('photos');
+  const begin = async (Key, hasPart) => {
+    const { UploadId } = (await service.ask('CreateMultipartUpload', { Bucket: 'photos', Key })).result;
+    const request = { bucket, key: Key, uploadId: UploadId, number: 1, requestId: Key };
+    if (hasPart) await multipart.uploadPart(request, bodyOf(Buffer.from('part')), stores.signal);
+    return async () => (await service.ask('ListParts', { Bucket: 'photos', Key, UploadId })).result.AbortDate;
+  };
+  const [reopened] = [await begin('reopened', true), await begin('empty', false)];
+  metadata.lineage.history = { upTo: metadata.revision };
+  const later = await begin('later', true);
+  expect([await reopened(), await later()]).toEqual([undefined, expect.any(String)]);
+
+  const clock = new TestClock({ startMs: stores.context.clock.nowMs() + 72 * HOUR });
+  const walk = {
+    ...{ objects: stores.objects, multipart, current: () => ({ record: bucket, revision: 1 }) },
+    ...{ targets: () => [], calendar: AWS_CALENDAR, scheduler: unlimitedScheduler(clock) },
+    ...{ admit: () => timeOf(clock), stopping: stores.signal, examined: () => {}, ended: () => {} },
+  };
+  await new BucketWalk(walk, bucket).run(undefined, async () => true);
+  const { Uploads } = (await service.ask('ListMultipartUploads', { Bucket: 'photos' })).result;
+  expect(Uploads.map(({ Key }) => Key)).toEqual(['reopened']);
 });
 
 test('uploads record replicas and slow parts', async () => {
