@@ -19,8 +19,9 @@ export type GatedStep = keyof typeof STEP_NAMES;
 export const GATED_STEPS = Object.keys(STEP_NAMES) as readonly GatedStep[];
 
 /** These send data to other systems. Holding them has a price, so only a provisional recovery does. */
-export type SendingStep = Extract<GatedStep, 'replication' | 'webhooks'>;
-export const DELETING_STEPS = GATED_STEPS.filter((step) => step !== 'replication' && step !== 'webhooks');
+export const SENDING_STEPS = ['replication', 'webhooks'] as const;
+export type SendingStep = (typeof SENDING_STEPS)[number];
+export const DELETING_STEPS = GATED_STEPS.filter((step) => !SENDING_STEPS.some((one) => one === step));
 
 /** The most steps that a recovery can have released, including those for one bucket or webhook. */
 export const RELEASES_MAX = 64;

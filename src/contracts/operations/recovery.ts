@@ -51,8 +51,11 @@ export const adminRecovery = operation('AdminRecovery', {
     since: text(64, 'When it took place.').optional(),
     up_to: counter('Records up to this revision come from it.').optional(),
     reported_by: counter('The node that has its report.').optional(),
+    copied: flag(
+      'Nobody has run a recovery, but a node has started from a copy of its data directory.',
+    ).optional(),
     sessions_ended: flag(
-      'It has ended every session, and other sites notice it. False only if it has kept the stream before cluster version 6.',
+      'It has ended every session, and other sites notice it. False only with `copied`, or if it has kept the stream before cluster version 6.',
     ).optional(),
     released: list(
       RELEASES_MAX,

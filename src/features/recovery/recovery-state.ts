@@ -19,6 +19,16 @@ import type { DeletionGate, Hold } from '../../objects/deletion-gate.ts';
 import { DiskHolds, type DiskHoldsParts } from './disk-holds.ts';
 import { cancelPendingDeletions } from './pending-key-deletions.ts';
 
+const RECOVERY_TEXTS = {
+  reason: 'The last recovery may have lost changes, and is provisional.',
+  remedy: 'Review it with "predastore recovery status", and then run "predastore recovery accept".',
+};
+const COPY_TEXTS = {
+  reason: 'A node has started from a copy of its data directory, which may lack changes.',
+  remedy:
+    'If you have only moved the directory, run "predastore recovery accept". If it is from a backup, follow "predastore recovery status".',
+};
+
 export interface RecoveryStateParts extends DiskHoldsParts {
   readonly metadata: MetadataPlane;
   readonly gate: DeletionGate;
@@ -53,8 +63,9 @@ export class RecoveryState {
     return this.#records.read(SINGLE);
   }
 
-  /** False if the recovery dates from below cluster version 6 and kept its stream, so it began no history. */
-  hasEndedSessions({ upTo }: ProvisionalRecovery): boolean {
+  /** False if it began no history: for a copy, or if it dates from below cluster version 6 and kept its stream. */
+  hasEndedSessions({ upTo, copied }: ProvisionalRecovery): boolean {
+    if (copied === true) return false;
     const { metadata } = this.#parts;
     return (
       metadata.records(HISTORY).get(SINGLE) !== undefined || (metadata.lineage.history?.upTo ?? -1) >= upTo
@@ -116,7 +127,6 @@ export function holdOf(recovery: ProvisionalRecovery | undefined): Hold | undefi
     cause: 'recovery',
     steps: GATED_STEPS.filter((step) => recovery.released?.includes(step) !== true),
     released: recovery.released,
-    reason: 'The last recovery may have lost changes, and is provisional.',
-    remedy: 'Review it with "predastore recovery status", and then run "predastore recovery accept".',
+    ...(recovery.copied === true ? COPY_TEXTS : RECOVERY_TEXTS),
   };
 }

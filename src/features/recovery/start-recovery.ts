@@ -75,14 +75,16 @@ export function startRecovery(node: FeatureContext, { clock, logger }: Runtime) 
   } satisfies Feature;
 }
 
-/** The uploads of the last recovery stay after its acceptance. */
+/** The uploads of the last recovery stay after its acceptance. The mark of a copy reopens none. */
 async function uploadsOf(
   node: FeatureContext,
   provisional: ProvisionalRecovery | undefined,
 ): Promise<ReopenedUploads | undefined> {
   const { history } = node.metadata.lineage;
   const recovery: ProvisionalRecovery | undefined =
-    provisional ?? (history && { v: 1, since: new Date(history.sinceMs).toISOString(), upTo: history.upTo });
+    provisional !== undefined && provisional.copied !== true
+      ? provisional
+      : history && { v: 1, since: new Date(history.sinceMs).toISOString(), upTo: history.upTo };
   const report = recovery?.reportedBy === node.self ? await readReport(node) : undefined;
   return recovery && new ReopenedUploads(node, recovery, report?.idle?.names ?? []);
 }
@@ -103,7 +105,8 @@ async function onUploads(
 
 async function accept(node: FeatureContext, { force = false }: Request, logger: Logger): Promise<void> {
   const recovery = await node.recovery.read();
-  if (recovery && !force && (await (await uploadsOf(node, recovery))?.needsDecision()))
+  const mayRefuse = recovery !== undefined && recovery.copied !== true && !force;
+  if (mayRefuse && (await (await uploadsOf(node, recovery))?.needsDecision()))
     throw invalidRequest(
       'Reopened uploads may have been complete objects, which clients cannot read yet. ' +
         '"predastore recovery status" lists them. Complete or abort them first, or add --keep-uploads.',
@@ -119,6 +122,7 @@ function stateOf(node: FeatureContext, recovery: ProvisionalRecovery | undefined
     since: recovery.since,
     up_to: recovery.upTo,
     ...(recovery.reportedBy !== undefined && { reported_by: recovery.reportedBy }),
+    ...(recovery.copied === true && { copied: true }),
     sessions_ended: node.recovery.hasEndedSessions(recovery),
     released: [...(recovery.released ?? [])],
   };

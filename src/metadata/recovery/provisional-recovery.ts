@@ -3,7 +3,8 @@
 //
 // Invariant: the mark is stored before any node serves the recovered metadata. Only acceptance removes it.
 
-import { count, fields, list, text, type TypeOf } from '../../contracts/stored-fields.ts';
+import { DELETING_STEPS, SENDING_STEPS } from '../../contracts/deletion-holds.ts';
+import { count, fields, flag, list, parsed, text, type TypeOf } from '../../contracts/stored-fields.ts';
 import { encodeJson } from '../records/record-codec.ts';
 import { recordKind, SINGLE } from '../records/record-kind.ts';
 import { beginHistory, type HistoryParts, type FirstOrAny } from './history.ts';
@@ -20,6 +21,8 @@ export const recoveryFields = fields(
     reportedBy: count,
     /** The steps of the deletion gate that the operator has allowed separately. */
     released: list(text),
+    /** Nobody has run a recovery, but a node has started from a copy of its data directory. */
+    copied: flag,
   },
 );
 
@@ -47,4 +50,17 @@ export async function markProvisional(
   const recovery = { v: 1, ...facts } as const;
   await parts.log.commit({ subject: RECOVERY_SUBJECT, record: encodeJson(recovery), expected });
   await beginHistory(parts, facts.upTo, expected);
+}
+
+/**
+ * A copy may only have been moved to another disk. Its mark therefore holds only deletions, and begins no
+ * history. An earlier mark stays, but holds every deletion again.
+ */
+export async function markCopy({ log, clock }: HistoryParts, upTo: number): Promise<void> {
+  const earlier = parsed(recoveryFields, (await log.last(RECOVERY_SUBJECT))?.payload);
+  const since = new Date(clock.nowMs()).toISOString();
+  const facts = earlier ?? { since, upTo, copied: true, released: SENDING_STEPS };
+  const released = facts.released?.filter((name) => !DELETING_STEPS.some((step) => step === name));
+  const record = encodeJson({ v: 1, ...facts, released });
+  await log.commit({ subject: RECOVERY_SUBJECT, record, expected: 'any' });
 }

@@ -21,12 +21,13 @@ import { METADATA_STREAM } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 import type { HistoryParts } from './history.ts';
 import { askPeer, type NodeState, type StoredData } from './peer-views.ts';
-import { markProvisional, RECOVERY_SUBJECT, recoveryFields } from './provisional-recovery.ts';
+import { markCopy, markProvisional, RECOVERY_SUBJECT, recoveryFields } from './provisional-recovery.ts';
 import {
   awaitedPeers,
   behindText,
   diskAheadText,
   isSufficient,
+  isUnconfirmedCopy,
   mayBeOutdated,
   waitingText,
   type KnownPeer,
@@ -47,6 +48,8 @@ export interface RollbackPlan {
   readonly isMember: boolean;
   /** The data directory is the one that the node last served from, and not a copy. */
   readonly isOriginal: boolean;
+  /** It is certainly a copy, either of a backup or after a move. Default false. */
+  readonly isCopy?: boolean;
   /** The operator has run `predastore recover` for this start. Default false. */
   readonly isRecovered?: boolean;
   /** Whether the operator has run `predastore node start-alone` for this start. */
@@ -133,6 +136,7 @@ export class RollbackCheck {
     const self = { ...plan, replicas, isAlone, hasWaited: this.hasWaited };
     if (!(await this.#mayDoWithout(awaitedPeers(self, peers), isAlone))) return false;
     if (ofDisks !== undefined || mayBeOutdated(self, peers)) await this.#mark(stream);
+    else if (isUnconfirmedCopy(self, peers)) await markCopy(this.#parts, stream.lastSequence);
     return this.#pass();
   }
 

@@ -77,7 +77,7 @@ function hasOriginalMajority(self: StartingNode, peers: readonly PeerReport[]): 
  *
  * After `recover` on any node, only a peer that serves proves the opposite. A stopped one proves nothing,
  * because a virtual machine that was rolled back passes for the original. Without `recover`, a directory that
- * looks like a copy counts only after `start-alone`, because `chown -R` has the same effect.
+ * is no original counts only after `start-alone`, because `chown -R` or a move has the same effect.
  */
 export function mayBeOutdated(
   self: StartingNode & { readonly isAlone: boolean; readonly isRecovered?: boolean },
@@ -93,6 +93,19 @@ export function mayBeOutdated(
   if (awaitedPeers(self, peers) !== undefined)
     return isCopy || peers.some(({ isMember, stored }) => isMember && stored?.isOriginal === false);
   return isCopy && !isServed && !answers.some(({ isOriginal }) => isOriginal === true);
+}
+
+/**
+ * Whether the data directory is a copy, and no peer shows that the stream is current all the same. External
+ * NATS servers do not go back with a directory.
+ */
+export function isUnconfirmedCopy(
+  self: { readonly isMember: boolean; readonly isCopy?: boolean },
+  peers: readonly PeerReport[],
+): boolean {
+  const confirms = ({ stored }: PeerReport): boolean =>
+    stored !== undefined && (isServing(stored) || stored.isOriginal === true);
+  return self.isCopy === true && [self, ...peers].some(({ isMember }) => isMember) && !peers.some(confirms);
 }
 
 /** A node that reports no state serves without this check. */

@@ -1,7 +1,7 @@
 // Keeps the evidence with which a node notices that its data directory came from a backup, and the marker of
 // `predastore node start-alone`. All of these files are empty.
 
-import { open, readdir, rm, stat } from 'node:fs/promises';
+import { open, readdir, rename, rm, stat, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { NODE_ID_MAX, nodeId, type NodeId } from '../../base/core/ids.ts';
 import { makePrivateDirectory, PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
@@ -36,20 +36,47 @@ export function startAloneReader(
 }
 
 /**
- * Sets the modification time of a file to one day before its change time. No program can set a change time,
- * so the two times of a copy are not one day apart. The rollback of a file system or of a virtual machine
- * keeps both, and is not noticed.
+ * Creates a file whose modification time is one day before its birth and change times. No program can set
+ * those two, so a copy has others. The rollback of a file system or of a virtual machine keeps all three, and
+ * is not noticed. The file is new, so that copying an older one over it shows too.
  */
-export async function stampAsOriginal(directory: DataDirectory, clock: Clock): Promise<void> {
-  const file = await open(stampFile(directory), 'a', PRIVATE_MODE);
+export async function stampAsOriginal(directory: DataDirectory): Promise<void> {
+  const path = stampFile(directory);
+  const temporary = `${path}.new`;
+  await rm(temporary, { force: true });
+  const file = await open(temporary, 'wx', PRIVATE_MODE);
   try {
-    const time = new Date(clock.nowMs() - DAY_MS);
-    await file.utimes(time, time);
-    await file.sync();
+    await backdate(file);
+    await rename(temporary, path);
+    // The rename has moved the change time.
+    await backdate(file);
   } finally {
     await file.close();
   }
+  // A file system that does not keep these times would raise a false alarm at every start.
+  if (await isCopy(directory)) await rm(path);
   await systemFiles.syncDirectory(directory.view);
+}
+
+/** It uses the clock of the file system, which may be that of another machine. */
+async function backdate(file: FileHandle): Promise<void> {
+  const time = new Date((await file.stat()).ctimeMs - DAY_MS);
+  await file.utimes(time, time);
+  await file.sync();
+}
+
+/**
+ * Whether the stamp proves a copy, because its file did not exist at the time that it records. A stamp that
+ * is missing, or whose owner or mode has changed, shows neither an original nor a copy. Without birth times,
+ * such a change counts as a copy.
+ */
+export async function isCopy(directory: DataDirectory): Promise<boolean> {
+  const times = await ifExists(stat(stampFile(directory)));
+  if (times === undefined) return false;
+  const { birthtimeMs, ctimeMs, mtimeMs } = times;
+  const stampedMs = mtimeMs + DAY_MS;
+  const bornMs = birthtimeMs === 0 ? ctimeMs : Math.min(birthtimeMs, ctimeMs);
+  return bornMs - stampedMs >= STAMP_TOLERANCE_MS || stampedMs - ctimeMs >= STAMP_TOLERANCE_MS;
 }
 
 /** Whether the view is the one that was last stamped here, and not a copy of it. */

@@ -3,13 +3,14 @@
 
 import { basename, join } from 'node:path';
 import { DESCRIPTION_FILE } from '../../../src/cluster/disks/history/disk-description.ts';
+import { passDays } from './clocks.ts';
 import { needing, type Action, type Context } from './context.ts';
 import { failViewForGood } from './damage/bad-sectors.ts';
 import { cutPower, endOutages, loseShardDisk, LOSSES, loseWhileOff, mirrorsOf } from './faults.ts';
 import { DATA_DIRECTORY, type Host } from './host.ts';
 import { checkRecovery } from './follow-recovery.ts';
 import { recoverWithOutages } from './recovery-outages.ts';
-import { asksForRecovery } from './recovery-steps.ts';
+import { asksForRecovery, prints } from './recovery-steps.ts';
 import { SECOND_CLASS, type Shape } from './shapes.ts';
 import { Violation } from './violation.ts';
 
@@ -90,6 +91,7 @@ export const LOSSY: Disasters = {
   'every machine is restored from its archives': needing({ weight: 0.4 }, (context) =>
     goBack(context, archiveMachines),
   ),
+  'the archives are restored, and started without a recovery': needing({ weight: 0.3 }, startArchives),
   'every virtual machine is rolled back': needing({ weight: 0.4 }, (context) =>
     goBack(context, snapshotMachines),
   ),
@@ -288,6 +290,23 @@ async function goBack(context: Context, takeBackup: Backup, times = 1): Promise<
     for (const host of site.hosts) cutPower({ ...context, host });
     await recoverWithOutages(context, { flags: restore() });
   }
+}
+
+/** The nodes must hold their deletions by themselves, also after a restart. The report then asks for a recovery. */
+async function startArchives(context: Context): Promise<void> {
+  const { clients, operator } = context;
+  await writeBeforeBackup(context, { keepsShards: false });
+  const restore = await archiveMachines(context);
+  await writeUntilPowerCut(context);
+  restore();
+  endOutages(context);
+  await operator.settle();
+  await clients.do(({ dated }) => (dated.isHeld = true));
+  await passDays(context);
+  await clients.do(({ dated }) => dated.check());
+  if (!prints(await operator.recovery.readReport(), 'recover --apply'))
+    throw new Violation('the nodes serve copies of their directories, and name no remedy');
+  await recoverWithOutages(context);
 }
 
 /** "Back up the data directories" of docs/guide/recovery.md, and steps 2 and 3 of their restore. */

@@ -25,6 +25,9 @@ export const WITHOUT_ROW: Readonly<Record<string, readonly string[]>> = {
     'subject _w.',
   ],
   'A node waits out every read lease when it starts.': ['record read-lease'],
+  'A node stores it again while it holds a disk, and any node removes an outdated one.': [
+    'record held-disk.',
+  ],
   'An earlier date of use grants and deletes nothing.': ['record key-use.'],
   'It only keeps a deleted write from being committed, and no write outlasts a recovery.': ['subject _x.'],
   'Every provisional recovery makes the other sites verify, whatever was discarded.': ['record discards.'],

@@ -2,7 +2,12 @@
 
 import { expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/base/core/ids.ts';
-import { awaitedPeers, isSufficient, mayBeOutdated } from '../../../src/metadata/recovery/rollback-rules.ts';
+import {
+  awaitedPeers,
+  isUnconfirmedCopy,
+  isSufficient,
+  mayBeOutdated,
+} from '../../../src/metadata/recovery/rollback-rules.ts';
 
 const ANSWERS = {
   silent: undefined,
@@ -99,3 +104,17 @@ test.each([
     expect(mayBeOutdated(self, peersOf(peers))).toBe(expected);
   },
 );
+
+test.each([
+  ['member', 'guess:silent', true],
+  ['member', 'member:copy member:copy', true],
+  ['other', 'member:copy member:copy member:copy', true],
+  ['member', 'member:copy member:original', false],
+  ['member', 'member:serving member:silent', false],
+  // The NATS servers are external.
+  ['other', 'copy', false],
+])('the copy of a node (%s) beside %s holds deletions: %s', (self, peers, expected) => {
+  const node = { isMember: self === 'member' };
+  expect(isUnconfirmedCopy({ ...node, isCopy: true }, peersOf(peers))).toBe(expected);
+  expect(isUnconfirmedCopy({ ...node, isCopy: false }, peersOf(peers))).toBe(false);
+});

@@ -8,6 +8,7 @@ import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import { NODE_ID_MAX, nodeId, type NodeId } from '../../../base/core/ids.ts';
 import type { DataDirectory } from '../../../storage/data-directory/data-directory.ts';
 import {
+  isCopy,
   isOriginal,
   notedPeers,
   notePeers,
@@ -56,6 +57,7 @@ export async function rollbackPlanOf(sources: RollbackSources): Promise<Rollback
     })),
     isMember,
     isOriginal: !hasForgottenPeers && (await isOriginal(directory)),
+    isCopy: await isCopy(directory),
     startsAlone,
     onWaiting: (reason) => {
       if (isSingle() !== wasSingle)
@@ -85,8 +87,8 @@ async function otherDisks({
     ({ path, problem }) => problem === undefined && (isFirstApart || path !== directory.segments),
   );
   const owner = { cluster: clusterFingerprint(clusterKey), node: layout.self };
-  const isCopy = list !== undefined && !(await isOriginal(directory));
-  const added = isCopy ? await disksAddedSince(list, owner, configuredPathOf(layout.node)) : [];
+  const mayBeCopy = list !== undefined && !(await isOriginal(directory));
+  const added = mayBeCopy ? await disksAddedSince(list, owner, configuredPathOf(layout.node)) : [];
   // A description that cannot be read is reported when its disk is opened.
   const descriptions = await Promise.all(
     [...others.map(({ path }) => path), ...added].map((path) => readDescription(path).catch(() => undefined)),
@@ -114,7 +116,7 @@ function withLaterPeers(
 /** Call it once the node serves. It keeps the evidence current until the returned function is called. */
 export async function keepRollbackEvidence(
   { layout, directory }: Pick<RollbackSources, 'layout' | 'directory'>,
-  { clock, logger }: Runtime,
+  { logger }: Runtime,
 ): Promise<() => Promise<void>> {
   const warn = (error: unknown): void =>
     logger.warn('cannot write the files by which this node would notice a restore', {
@@ -122,7 +124,7 @@ export async function keepRollbackEvidence(
     });
   // Without a record the configuration file names the peers, and a restore does not replace that.
   const peers = (): readonly NodeId[] => (layout.record ? knownPeers(layout).map(({ id }) => id) : []);
-  let writing = stampAsOriginal(directory, clock).catch(warn);
+  let writing = stampAsOriginal(directory).catch(warn);
   const update = (): void => void (writing = writing.then(() => notePeers(directory, peers())).catch(warn));
   update();
   const unsubscribe = layout.onChange(update);

@@ -9,7 +9,7 @@ type Reply = ReplyOf<'AdminRecovery'>;
 export type Upload = NonNullable<Reply['uploads']>[number];
 export type Finding = NonNullable<Reply['findings']>[number] & { readonly node?: number };
 
-interface Report extends Pick<Reply, 'provisional' | 'since' | 'sessions_ended'> {
+interface Report extends Pick<Reply, 'provisional' | 'since' | 'copied' | 'sessions_ended'> {
   readonly uploads: readonly Upload[];
   readonly findings: readonly Finding[];
   readonly silent_nodes: readonly number[];
@@ -102,7 +102,7 @@ const SECTIONS: Readonly<Record<string, readonly [string, string]>> = {
 };
 
 export function reportLines(report: Report): readonly string[] {
-  const { provisional, since = '', uploads, silent_nodes: silent } = report;
+  const { provisional, uploads, silent_nodes: silent } = report;
   const findings = [
     uploadsFinding(
       'uploads',
@@ -126,8 +126,7 @@ export function reportLines(report: Report): readonly string[] {
   ];
   if (!provisional) return [NOT_PROVISIONAL, ...lines];
   return [
-    `The recovery of ${toSeconds(since)} is provisional: the nodes delete only what clients delete.`,
-    ...sessionLines(report),
+    ...openingLines(report),
     ...lines,
     '',
     'Repeat your recent changes of these kinds, which may be lost:',
@@ -145,6 +144,19 @@ function uploadsFinding(kind: string, uploads: readonly Upload[]): Finding {
   const newest = uploads.toSorted((a, b) => (b.last_part ?? '').localeCompare(a.last_part ?? ''));
   const names = newest.slice(0, NAMES_SHOWN).map((upload) => uploadLine(upload, upload.obstacle));
   return { kind, count: uploads.length, names };
+}
+
+function openingLines(report: Report): readonly string[] {
+  const since = toSeconds(report.since ?? '');
+  const effect = 'the nodes delete only what clients delete.';
+  if (report.copied !== true)
+    return [`The recovery of ${since} is provisional: ${effect}`, ...sessionLines(report)];
+  return [
+    `A node has started from a copy of its data directory at ${since}, so ${effect}`,
+    'If you have only moved the directory, nothing is lost, and you can accept at once.',
+    'If it is from a backup, revoked keys and sessions may work again, and restored rules replicate.',
+    'In that case, first stop every node, run "predastore recover --apply" on each, and start them.',
+  ];
 }
 
 /** Nodes of earlier releases do not tell. */

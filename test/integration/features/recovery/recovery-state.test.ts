@@ -7,6 +7,7 @@ import { systemClock as clock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger as logger } from '../../../../src/base/platform/log.ts';
 import { GATED_STEPS, RELEASES_MAX } from '../../../../src/contracts/deletion-holds.ts';
 import { disabledKeys } from '../../../../src/features/recovery/pending-key-deletions.ts';
+import { HOLDERS } from '../../../../src/features/recovery/disk-holds.ts';
 import { RecoveryState } from '../../../../src/features/recovery/recovery-state.ts';
 import { RECOVERY } from '../../../../src/metadata/recovery/provisional-recovery.ts';
 import { MaintenanceState } from '../../../../src/objects/maintenance/maintenance-state.ts';
@@ -94,9 +95,13 @@ test('a release for one bucket allows nothing else, and has a limit', async () =
 const KEY = { v: 1, account: '000000000000', alias: '', description: '', created: '', secrets: ['s'] };
 const PENDING = { state: 'deleting', deletes: '2026-01-05T09:00:00.000Z', waitDays: 7 };
 
-async function recoverInPlace() {
+function recoverInPlace() {
+  return restartAs({ isOriginal: true, isRecovered: true });
+}
+
+async function restartAs(origin) {
   await planes.close(opened);
-  const rollback = { peers: [], disks: [], isMember: true, isOriginal: true, isRecovered: true };
+  const rollback = { peers: [], disks: [], isMember: true, ...origin };
   opened = await planes.open(nats.urls, 1, opened.directory, {
     rollback: { ...rollback, startsAlone: async () => false, onWaiting: () => undefined },
   });
@@ -154,6 +159,35 @@ test('a held disk closes the gate of every node, also while its node is down', a
   expect(statuses.of).not.toHaveBeenCalled();
 });
 
+test('a node that restarts keeps the hold of a peer that is down', async () => {
+  const holder = await start(2);
+  heldReasons.set(2, 'disk 2 is held');
+  await until(async () => opened.plane.records(HOLDERS).list().length === 1, 10_000);
+  await holder.state.stop();
+  heldReasons.delete(2);
+  await restartAs({ isOriginal: true });
+  const { isHeld } = await start(1);
+  expect(isHeld()).toBe(true);
+  // After a rollback, the peer does not remove its record.
+  heldReasons.set(2, '');
+  await until(async () => !isHeld(), 10_000);
+  expect(opened.plane.records(HOLDERS).list()).toEqual([]);
+});
+
+test('a copy holds only deletions, also after a restart, and keeps the mark of a recovery', async () => {
+  const allowed = ({ isHeld }) => GATED_STEPS.filter((step) => !isHeld(step));
+  await restartAs({ isOriginal: false });
+  expect(allowed(await start(1))).toEqual(GATED_STEPS);
+  await restartAs({ isOriginal: false, isCopy: true });
+  await restartAs({ isOriginal: true });
+  expect(allowed(await start(1))).toEqual(['replication', 'webhooks']);
+  expect(opened.plane.lineage.history).toBeUndefined();
+  await recoverInPlace();
+  await (await start(1)).state.release('orphans');
+  await restartAs({ isOriginal: false, isCopy: true });
+  expect(allowed(await start(1))).toEqual([]);
+});
+
 test('a node starts with the hold of a peer, and ends it when that peer is removed', async () => {
   heldReasons.set(2, 'disk 2 is held');
   const { isHeld } = await start(1);
@@ -162,10 +196,13 @@ test('a node starts with the hold of a peer, and ends it when that peer is remov
   await until(async () => !isHeld(), 10_000);
 });
 
-test('both stored forms keep opening', async () => {
+test('the stored forms keep opening', async () => {
   const recovery = { v: 1, since: '2026-11-30T08:00:00.000Z', upTo: 812 };
   const stored = readFileSync('test/golden/recovery/provisional-v1.json');
   expect(RECOVERY.decode(stored)).toEqual({ ...recovery, reportedBy: 1, released: ['orphans'] });
+  const copied = RECOVERY.decode(readFileSync('test/golden/recovery/provisional-v1-copied.json'));
+  expect(copied).toMatchObject({ ...recovery, copied: true });
+  expect(HOLDERS.decode(readFileSync('test/golden/recovery/held-disk-v1.json')).node).toBe(2);
   const { notes } = await MaintenanceState.open(
     'test/golden/recovery/maintenance-v1-provisional.json',
     logger,

@@ -7,7 +7,6 @@ import { stampAsOriginal } from '../../../../src/storage/data-directory/rollback
 import { clusterFingerprint } from '../../../../src/storage/disks/disk-records.ts';
 import { readDescription } from '../../../../src/cluster/disks/history/disk-description.ts';
 import { rollbackPlanOf } from '../../../../src/cluster/disks/history/start-rollback-check.ts';
-import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { CLUSTER_KEY as clusterKey, DescribedNode } from '../../../support/described-node.ts';
 import type { DiskNode } from '../../../support/disk-node.ts';
 import { until } from '../../../support/until.ts';
@@ -56,6 +55,6 @@ test('a copy of the data directory asks a disk that was added after the copy was
   await writeFile(node.directory.diskListFile, earlierList);
   expect(await askedDisks()).toEqual([2]);
   // The operator has let the node serve without that disk.
-  await stampAsOriginal(node.directory, systemClock);
+  await stampAsOriginal(node.directory);
   expect(await askedDisks()).toEqual([]);
 });

@@ -25,6 +25,8 @@ const REGRESSIONS = {
     // Sessions end, and snapshot numbers and sequencers ascend, although the stream is the same.
     'every machine is restored from its archives',
     'one backup is restored twice',
+    // A copy of the data directory deletes nothing by itself.
+    'the archives are restored, and started without a recovery',
     // The cluster has its version again afterwards.
     'all metadata is lost, with every backup',
     // Deleting makes room in spite of these two faults.

@@ -131,6 +131,8 @@ const HISTORY: Bugs = {
   'truncated-upload-completed': [
     ['src/objects/recovery/upload-outcomes.ts', 'last < PART_BYTES_MIN || isRemainder', 'true'],
   ],
+  // A restored archive runs its rules at once.
+  'copy-deletes': [['src/metadata/recovery/rollback-rules.ts', 'self.isCopy === true', 'false']],
   // The report does not name the objects that a lost move or tag exposes to a rule.
   'report-omits-expiring': [
     [

@@ -348,7 +348,7 @@ test('no rule aborts an upload that had parts at a recovery, and clients are tol
   const clock = new TestClock({ startMs: stores.context.clock.nowMs() + 72 * HOUR });
   const walk = {
     ...{ objects: stores.objects, multipart, current: () => ({ record: bucket, revision: 1 }) },
-    ...{ targets: () => [], calendar: AWS_CALENDAR, scheduler: unlimitedScheduler(clock) },
+    ...{ targets: () => [], calendar: AWS_CALENDAR, scheduler: unlimitedScheduler(stores.context.clock) },
     ...{ admit: () => timeOf(clock), stopping: stores.signal, examined: () => {}, ended: () => {} },
   };
   await new BucketWalk(walk, bucket).run(undefined, async () => true);
