@@ -43,6 +43,13 @@ export const RECOVERABLE: Disasters = {
     endOutages(context);
   }),
   'every stream is lost while the nodes run': needing({ weight: 0.2 }, loseRunningStreams),
+  'a recovery waits for a lost machine': needing(
+    { fits: hasThreeMembers, code: '2+1', weight: 0.2, thorough: RARELY },
+    (context) =>
+      context.site.hosts.length === 3 && context.operator.tolerated > 0
+        ? recoverBesideLoss(context)
+        : undefined,
+  ),
   'the stream is deleted and created again': needing(
     { fits: ({ machines }) => machines === 1, thorough: RARELY },
     recreateStream,
@@ -111,6 +118,13 @@ export const LOSSY: Disasters = {
     },
   ),
 };
+
+/** The operator omits `--without`, and has to learn of it from the log. */
+async function recoverBesideLoss(context: Context): Promise<void> {
+  await stopWriting(context);
+  LOSSES['the machine is lost']!(context);
+  await context.operator.recovery.recover();
+}
 
 /** A restore replaces only a stream without records, so idle nodes must leave the new one empty. */
 async function recreateStream(context: Context): Promise<void> {

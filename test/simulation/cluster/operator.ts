@@ -203,11 +203,12 @@ export class Operator {
     const serves = health !== undefined && health.state !== 'unavailable';
     // Lost objects also make the cluster unavailable, but have their own remedy.
     const isDown = !serves && health?.lost_objects === undefined;
-    const asking = site.hosts.filter(
-      (host) => !this.lostHosts.has(host) && (isDown || !host.isReady) && asksForRecovery(host),
-    );
     // With this verdict the metadata is served, so the nodes that run need no recovery.
     const hasMetadata = serves || textOf(health).includes('some objects may be unreadable');
+    const mayAsk = (host: Host): boolean => (isDown && !hasMetadata) || !host.isReady;
+    const asking = site.hosts.filter(
+      (host) => !this.lostHosts.has(host) && mayAsk(host) && asksForRecovery(host),
+    );
     if (asking.length > 0)
       return this.#remedy('recover', () => this.recovery.recover(hasMetadata ? asking : undefined));
     if (serves) await this.#replaceAndResume();

@@ -52,11 +52,12 @@ export class RecoverySteps {
   ): Promise<Map<Host, string>> {
     const site = this.#site;
     const plans = new Map<Host, string>();
+    const without = flags.includes('--without') ? [] : this.#awaitedLostNodes();
     await Promise.all(hosts.map((host) => site.within(`${host.name} stops`, host.stop())));
     this.#readReports();
     for (const host of hosts) {
       const hasLayout = host.machine.files.exists(`${host.nodeDirectory}/cluster.json`);
-      const command = ['recover', ...(hasLayout ? [] : this.#hintsFor(host)), ...flags];
+      const command = ['recover', ...(hasLayout ? [] : this.#hintsFor(host)), ...flags, ...without];
       plans.set(host, (await site.require(host, ...command)).stdout);
       await interrupt?.(host, [...command, '--apply']);
       await site.require(host, ...command, '--apply');
@@ -148,6 +149,13 @@ export class RecoverySteps {
 
   get #survivors(): Host[] {
     return this.#site.hosts.filter((host) => !this.#lostHosts.has(host));
+  }
+
+  /** The option that a waiting recovery prints for each machine that the operator knows to be lost. */
+  #awaitedLostNodes(): string[] {
+    const log = this.#survivors.flatMap(({ recentLog }) => recentLog);
+    const options = [...this.#lostHosts].map(({ id }) => ['--without', String(id)]);
+    return options.filter((option) => log.some((line) => line.includes(`${option.join(' ')} `))).flat();
   }
 
   /** The options for a node whose data directory is lost. */

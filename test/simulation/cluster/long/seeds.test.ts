@@ -51,6 +51,8 @@ const REGRESSIONS = {
     // Writes keep their parity, and get the whole code afterwards.
     'a machine is lost after writes during a reboot',
     'a machine is away again and again',
+    // The remedy in the log works.
+    'a recovery waits for a lost machine',
     // A majority of wrong clocks deletes nothing.
     'all clocks have the same error',
     // Nodes that were rolled back together do not confirm each other's metadata.
