@@ -41,3 +41,7 @@ export const memberStateFields = fields(
 
 export type MemberState = TypeOf<typeof memberStateFields>;
 export type MemberChange = TypeOf<typeof changeFields>;
+
+/** Ends the reason of a change that waits for a stream without a leader. */
+export const NO_LEADER_REMEDY =
+  'Start the metadata members that are down, and repair their disks. If all of them run, restart one after another';

@@ -10,12 +10,13 @@
 //   3. The change ends when every stream has up-to-date replicas on the remaining members. It does not wait
 //      for a stopped member that it neither adds nor removes, because that one may be lost as well.
 
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import { adjustReplicas } from '../../net/bus/jetstream/replica-reconciler.ts';
 import type { ServerAdmin, ServerStanding } from '../../net/bus/jetstream/server-admin.ts';
 import type { StreamAdmin, StreamState } from '../../net/bus/jetstream/stream-admin.ts';
 import { natsNodes, type NatsNode } from '../../contracts/config/config.ts';
 import { withoutUndefined } from '../../contracts/config/schema.ts';
-import type { MemberChange } from '../../contracts/metadata-members.ts';
+import { NO_LEADER_REMEDY, type MemberChange } from '../../contracts/metadata-members.ts';
 import { nodeList } from '../health/phrases.ts';
 import { natsServerName } from '../nats-server/nats-conf.ts';
 import { OWN_STREAMS } from '../nats-server/nats-permissions.ts';
@@ -82,7 +83,7 @@ async function finishWithout(
   const members = natsNodes(layout.config);
   const running = members.filter((node) => !missing.includes(node)).map(natsServerName);
   for (const stream of OWN_STREAMS) {
-    const state = await streams.state(stream);
+    const state = await stateOf(streams, stream);
     if (state === undefined) continue;
     const { configured } = state.replicas;
     // The other streams may have been created while a member was down. They grow once it is back or removed.
@@ -121,6 +122,12 @@ async function describeMissing(
   return `${waiting}${cause}. Remove a lost node with "metadata remove ID --force"`;
 }
 
+function stateOf(streams: StreamAdmin, stream: string): Promise<StreamState | undefined> {
+  return streams.state(stream).catch((error: unknown) => {
+    throw new PredastoreError('metadata-unavailable', `${messageOf(error)}. ${NO_LEADER_REMEDY}`, error);
+  });
+}
+
 function describeCopying(stream: string): string {
   return `waiting until the replicas of stream ${stream} are up to date`;
 }
@@ -131,7 +138,7 @@ async function advanceStream(
   leaving: NatsNode | undefined,
 ): Promise<Waiting> {
   const { layout, streams, logger } = parts;
-  const state = await streams.state(stream);
+  const state = await stateOf(streams, stream);
   if (state === undefined) return undefined;
   const { configured, following } = state.replicas;
   const staying = natsNodes(layout.config).length - (leaving === undefined ? 0 : 1);

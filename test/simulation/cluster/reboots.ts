@@ -8,8 +8,6 @@ import { Violation } from './violation.ts';
 
 /** By then every node has noticed the outage, even without a request (docs/internals/reliability.md). */
 const NOTICED_WITHIN_MS = 35_000;
-/** A stream that was first used during the outage needs this time to reach the machine. */
-const REPLICATED_WITHIN_MS = 20_000;
 const CALLS = 60;
 const ABSENCES = ['the power is cut', 'the machine is paused', 'the machine is cut off'];
 
@@ -22,10 +20,6 @@ export const REBOOTS: Readonly<Record<string, Action>> = {
   'a machine is lost after writes during a reboot': needing(NEEDS, async (context) => {
     const { site, chance, host, operator } = context;
     await writeDuringAbsence(context);
-    // The machine gets the metadata back, but no shard.
-    endOutages(context);
-    OUTAGES['the shard port is blocked']!(context);
-    await site.time.sleep(REPLICATED_WITHIN_MS);
     LOSSES['the machine is lost']!({
       ...context,
       host: chance.pick(site.hosts.filter((one) => one !== host)),

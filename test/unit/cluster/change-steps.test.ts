@@ -4,6 +4,7 @@ import { expect, test } from '@jest/globals';
 import { advanceChange, type StepParts } from '../../../src/cluster/members/change-steps.ts';
 import { OWN_STREAMS } from '../../../src/cluster/nats-server/nats-permissions.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
+import { leaderWatch } from '../../../src/tools/cli/commands/member-wait.ts';
 
 const since = '2026-01-01T00:00:00.000Z';
 const nameOf = (id: number): string => `predastore-${id}`;
@@ -19,7 +20,7 @@ const REPLACED = {
 };
 
 /** `others` are the fields in which the other streams differ from the metadata stream. */
-async function stepWith(differences: Partial<typeof REPLACED>, others = {}) {
+async function stepWith(differences: Partial<typeof REPLACED>, others: object | Error = {}) {
   const { members, down, change, holders, behind, replicas, isPlaced } = { ...REPLACED, ...differences };
   const state = {
     servers: holders.map(nameOf),
@@ -40,7 +41,10 @@ async function stepWith(differences: Partial<typeof REPLACED>, others = {}) {
   const parts = {
     layout,
     streams: {
-      state: async (stream: string) => (stream === 'KV_s3' ? state : { ...state, ...others }),
+      state: async (stream: string) => {
+        if (others instanceof Error) throw others;
+        return stream === 'KV_s3' ? state : { ...state, ...others };
+      },
       look: async () => state,
       dropPlacement: async (stream: string) => void unplaced.push(stream),
     },
@@ -89,4 +93,16 @@ test('streams lose their placement before a lost member is removed', async () =>
   const change = { ...REPLACED.change, removing: [1] };
   const step = await stepWith({ members: [1, 2, 3, 4, 5, 6], down: [1, 2], change, isPlaced: true });
   expect(step).toMatchObject({ change: { evicting: 1 }, unplaced: OWN_STREAMS });
+});
+
+test('a command gives up on a stream that stays without a leader, but not on a long copy', async () => {
+  const { message } = await stepWith({}, new Error('no leader')).catch((error) => error);
+  const { waiting: copying } = await stepWith({ behind: [2, 6] });
+  let minutes = 0;
+  const watch = leaderWatch({ monotonicMs: () => minutes * 60_000 });
+  for (const reason of [message, copying, copying, copying, message, undefined]) {
+    watch(reason);
+    minutes += 2;
+  }
+  expect(() => watch(message)).toThrow(/no leader\. Start the metadata members.*status --wait/);
 });

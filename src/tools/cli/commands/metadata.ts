@@ -8,6 +8,7 @@ import type { Input } from '../input.ts';
 import { EXIT, misuse, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { withCalls, type NodeCalls } from './node-calls.ts';
+import { leaderWatch } from './member-wait.ts';
 import { retryDuringOutage, waitUntil } from './wait-until.ts';
 import { nodeIdIn } from '../values/numbers.ts';
 
@@ -93,11 +94,13 @@ async function untilComplete(calls: NodeCalls, first: Members): Promise<Members>
   let members = first;
   if (first.change === undefined) return first;
   printMessage(describeChange(first.change));
+  const watch = leaderWatch();
   await waitUntil(async () => {
     const next = await calls.askAny('AdminMetadata', {});
     // Any node may answer, also one that has not heard of the change yet.
     if (next.epoch >= members.epoch) members = next;
     if (members.change === undefined) return undefined;
+    watch(members.waiting);
     return members.waiting === undefined ? '' : `State: ${members.waiting}`;
   });
   return members;

@@ -16,6 +16,7 @@ import type { NODE } from '../declarations/node.ts';
 import type { Input } from '../input.ts';
 import { CommandError, EXIT, misuse, notFound, reportEvent } from '../command.ts';
 import type { ClusterAccess } from '../commands/cluster-access.ts';
+import { leaderWatch } from '../commands/member-wait.ts';
 import { withCalls, type NodeCalls } from '../commands/node-calls.ts';
 import { askRing, idsIn, untilDrained } from '../commands/ring-calls.ts';
 import { shellWord } from '../commands/shell-lines.ts';
@@ -222,10 +223,12 @@ async function takeOut(departure: Departure, member: Member | undefined): Promis
 }
 
 function untilMembersSettled(calls: NodeCalls): Promise<void> {
+  const watch = leaderWatch();
   return waitUntil(async () => {
     // A cluster on external NATS servers refuses AdminMetadata, and never reports a change here.
     if ((await calls.askAny('AdminStatus', {})).metadata_changing !== true) return undefined;
     const { waiting } = await calls.askAny('AdminMetadata', {});
+    watch(waiting);
     return `The metadata members are changing${waiting === undefined ? '' : `: ${waiting}`}.`;
   });
 }

@@ -185,6 +185,27 @@ test('a removed server is replaced, and a stream that all servers have lost is g
   expect((await writer.ask(other, '$JS.API.STREAM.INFO.S'))?.error?.description).toBe('stream not found');
 });
 
+// test/integration/net/bus/empty-replica.test.ts shows the same for the real server.
+test('a replica that never got the log completes a quorum once the lost server is removed', async () => {
+  const writer = new Writer(2, 3);
+  const { bench } = writer;
+  const [lost, stays, away] = bench.machines;
+  await bench.run(20_000);
+  away.cutPower();
+  await writer.create();
+  expect(await writer.writeOnce(stays)).toBe(true);
+  lost.cutPower();
+  // A leader that is still in office would send the log.
+  await bench.run(30_000);
+  bench.start(away);
+  await bench.run(60_000);
+  expect(await writer.writeOnce(stays)).toBe(false);
+  await writer.ask(stays, '$JS.API.SERVER.REMOVE', { peer: lost.name }, true);
+  await bench.run(30_000);
+  expect(await writer.writeOnce(stays)).toBe(true);
+  expect(writer.collisions).toEqual([]);
+});
+
 test('a stream moves to the servers with a tag, and leaves the other disks', async () => {
   const writer = await new Writer(5, 5).create(2);
   const { bench } = writer;

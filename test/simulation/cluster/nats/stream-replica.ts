@@ -57,10 +57,10 @@ export class StreamReplica implements StateMachine<Operation, StreamState> {
     return this.assignment?.hosts ?? [];
   }
 
-  /** If so many servers were removed from the cluster that no quorum is left, the others go on alone. */
+  /** A member forgets the servers that were removed from the cluster, unless the rest has a quorum without it. */
   electorate(logged: readonly string[]): { voters: readonly string[]; size: number } {
     const remaining = logged.filter((name) => this.hosts().includes(name));
-    const ofLog = remaining.length > logged.length / 2 ? logged : remaining;
+    const ofLog = remaining.length - 1 > logged.length / 2 ? logged : remaining;
     const voters = logged.length === 0 ? this.hosts() : ofLog;
     return { voters, size: voters.length };
   }
