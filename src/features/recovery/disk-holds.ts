@@ -119,9 +119,11 @@ export class DiskHolds {
     const askOne = async (id: NodeId): Promise<void> => {
       const disks = (await statuses.of(id))?.disks;
       if (disks === undefined) return;
-      if (disks.some(({ held }) => held !== undefined)) return this.#add(id);
-      await this.#store(id, false);
-      this.#holders.delete(id);
+      if (disks.some(({ held }) => held !== undefined)) this.#add(id);
+      else {
+        await this.#store(id, false);
+        this.#holders.delete(id);
+      }
     };
     const answers = Promise.all(ids.map(askOne));
     supervise(answers, logger, 'asking for held disks');

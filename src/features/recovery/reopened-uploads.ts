@@ -38,15 +38,16 @@ interface Reopened {
   readonly bucket: BucketRecord;
   readonly upload: UploadRecord;
   readonly parts: readonly PartRecord[];
-  readonly leftOpen: Listed['left_open'];
+  readonly leftOpen: keyof typeof LEFT_OPEN | undefined;
 }
 
 const PAGE_ROWS = 500;
 const NOT_REOPENED = 'it has ended, or the recovery did not reopen it';
 const NEWER_OBJECT = 'it would replace a newer object';
 const LEFT_OPEN = {
-  idle: 'nothing shows that its client completed it',
-  replica: 'it is a replica, which its site sends again',
+  idle: () => 'nothing shows that its client completed it',
+  replica: () => 'it is a replica, which its site sends again',
+  partial: doubtAboutParts,
 } as const;
 const REFUSALS: Readonly<Record<string, string>> = {
   'too-small': 'a part before the last one is smaller than 5 MiB',
@@ -191,7 +192,7 @@ export class ReopenedUploads {
     const isOlder = other !== undefined && other.modified <= lastPartTime(parts);
     const isVersioned = bucket.versioning !== undefined;
     if (other !== undefined && !isOlder && !isVersioned) return NEWER_OBJECT;
-    if (leftOpen !== undefined) return leftOpen === 'partial' ? doubtAboutParts(parts) : LEFT_OPEN[leftOpen];
+    if (leftOpen !== undefined) return LEFT_OPEN[leftOpen](parts);
     const doubt = await this.#doubtAbout(bucket, upload, parts);
     return doubt ?? (isOlder ? `it would ${isVersioned ? 'hide' : 'replace'} an older object` : undefined);
   }
