@@ -47,7 +47,7 @@ const SITE_KEY = [
 let uploadCount = 0;
 
 /** Stores the shards of an upload with a part for each time, and returns its records. */
-function upload(key, times, more = {}, ofPart = {}, ofParts = []) {
+function upload(key, times, more = {}, ofParts = []) {
   const id = String((uploadCount += 1)).padStart(32, '0');
   const of = {
     v: 1,
@@ -65,7 +65,7 @@ function upload(key, times, more = {}, ofPart = {}, ofParts = []) {
     const record = { v: 1, number: at + 1, size, etag: '1'.repeat(32), modified, blobs, request: 'q' };
     Object.assign(record, ofParts[at]);
     bench.found(blobs[0].write, { bucket: 'b1', key, in: embeddedBucketOf(BUCKET), upload: id, of, record });
-    return [subjects.partSubject('b1', id, at + 1), { ...record, ...ofPart }];
+    return [subjects.partSubject('b1', id, at + 1), record];
   });
   return [[subjects.uploadSubject('b1', id, key), of], ...parts];
 }
@@ -151,8 +151,8 @@ function history(clusterVersion) {
     ...upload('resumed', [AT - HOUR, AT + MINUTE]).slice(0, 2),
     ...upload('resumed by a slow clock', [AT - HOUR, AT - 2 * MINUTE]).slice(0, 2),
     ...(isRecorded
-      ? upload('slow part', [AT - HOUR], {}, { arrived: iso(AT - 1_000) })
-      : upload('slow part', [AT - 2 * MINUTE], {}, { size: 4 * MIB })),
+      ? upload('slow part', [AT - HOUR], {}, [{ arrived: iso(AT - 1_000) }])
+      : upload('slow part', [AT - 2 * MINUTE], {}, [{ size: 4 * MIB }])),
   ];
 }
 
@@ -300,7 +300,6 @@ describe.each([
     upload(
       'k',
       parts.map((_part, at) => AT + at),
-      {},
       {},
       parts,
     );
