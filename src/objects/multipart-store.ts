@@ -194,7 +194,7 @@ export type ListPartsOutcome =
       readonly kind: 'page';
       readonly upload: UploadRecord;
       readonly page: PartPage;
-      /** It was open at a recovery and has parts. They may be all that is left of an object, so no rule aborts it. */
+      /** It was open at a recovery, and its parts may be those of a lost object. No rule aborts it. */
       readonly isReopened: boolean;
     }
   | { readonly kind: 'no-such-upload' };

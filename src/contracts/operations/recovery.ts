@@ -52,7 +52,7 @@ export const adminRecovery = operation('AdminRecovery', {
     up_to: counter('Records up to this revision come from it.').optional(),
     reported_by: counter('The node that has its report.').optional(),
     copied: flag(
-      'Nobody has run a recovery, but a node has started from a copy of its data directory.',
+      'A node has started from a copy of its data directory, without `predastore recover`.',
     ).optional(),
     sessions_ended: flag(
       'It has ended every session, and other sites notice it. False only with `copied`, or if it has kept the stream before cluster version 6.',

@@ -63,7 +63,7 @@ export class RecoveryState {
     return this.#records.read(SINGLE);
   }
 
-  /** False if it began no history: for a copy, or if it dates from below cluster version 6 and kept its stream. */
+  /** False for a copy, and for a recovery from below cluster version 6 that has kept its stream. */
   hasEndedSessions({ upTo, copied }: ProvisionalRecovery): boolean {
     if (copied === true) return false;
     const { metadata } = this.#parts;

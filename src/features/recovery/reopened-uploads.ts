@@ -1,7 +1,7 @@
 // Lists, completes and aborts the multipart uploads that were open when the metadata was recovered. Shards do
-// not show whether an upload was completed, so objects/recovery/upload-outcomes.ts decides which ones are taken
-// for lost objects. The others are left open: they are listed, but need no decision. No lifecycle rule aborts
-// any of them, also after the acceptance.
+// not show whether an upload was completed, so objects/recovery/upload-outcomes.ts decides which ones are
+// taken for lost objects. The others are left open: they are listed, but need no decision. No lifecycle rule
+// aborts any of them, also after the acceptance.
 //
 // Invariants:
 //   1. A completed upload gets its own locks, or else the default retention of its bucket.

@@ -21,7 +21,7 @@ export const recoveryFields = fields(
     reportedBy: count,
     /** The steps of the deletion gate that the operator has allowed separately. */
     released: list(text),
-    /** Nobody has run a recovery, but a node has started from a copy of its data directory. */
+    /** A node has started from a copy of its data directory, without `predastore recover`. */
     copied: flag,
   },
 );

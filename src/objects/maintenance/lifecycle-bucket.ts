@@ -355,7 +355,7 @@ export class BucketWalk {
     });
   }
 
-  /** Every rule spares a reopened upload. The default rule also spares a slow one, which has a recent part. */
+  /** Every rule spares a reopened upload. The default rule also spares one that has a recent part. */
   async #isAbandoned(upload: UploadLocator, ruleId: string): Promise<boolean> {
     const { multipart, calendar } = this.#parts;
     for (let after = 0; ;) {

@@ -1,5 +1,5 @@
-// Ends the wait for a change of the metadata members if a stream stays without a leader. Every other reason to
-// wait either passes, or names the node that the operator has to start or remove.
+// Ends the wait for a change of the metadata members if a stream stays without a leader. Every other reason
+// to wait either passes, or names the node that the operator has to start or remove.
 
 import { systemClock, type Clock } from '../../../base/platform/clock.ts';
 import { NO_LEADER_REMEDY } from '../../../contracts/metadata-members.ts';
