@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { until } from '../until.ts';
 import { WAIT_MS } from './identities.ts';
-import { heldAs, listedAs, reportedAs, safeUnless, type Row } from './row.ts';
+import { heldAs, reportedAs, safeUnless, type Row } from './row.ts';
 import type { Site } from './store.ts';
 
 /** Longer than the difference between clocks for which a recovery allows. */
@@ -160,7 +160,7 @@ export const DELETIONS: Readonly<Record<string, Row>> = {
   'an overwritten object': {
     covers: ['subject o.', 'subject s.'],
     expected: 'safe',
-    except: { files: 'reported' },
+    except: { files: 'undone' },
     async *run(store, source) {
       const { here } = store;
       await here.addBucket('overwritten');
@@ -168,7 +168,8 @@ export const DELETIONS: Readonly<Record<string, Row>> = {
       await here.put('overwritten', 'first', { Body: 'later' });
       yield 'went back';
       yield 'accepted';
-      if ((await here.content('overwritten', 'first')) !== 'later') return listedAs(store, /uploads/);
+      const content = await here.content('overwritten', 'first');
+      if (content !== 'later') return content === 'first' ? 'undone' : `the object has ${content}`;
       if (source !== 'backup') return 'safe';
       // The overwrite may be the very mistake for which the operator has named the backup.
       const aliases = (await here.run('snapshot list --bucket overwritten')).match(
@@ -201,6 +202,7 @@ export const DELETIONS: Readonly<Record<string, Row>> = {
   'an upload that its client has completed': {
     covers: ['subject u.', 'subject p.'],
     expected: 'reported',
+    except: { files: 'undone' },
     async *run(store, source) {
       const { here } = store;
       await here.addBucket('completed');
@@ -208,8 +210,9 @@ export const DELETIONS: Readonly<Record<string, Row>> = {
       const upload = await uploadPart(here, 'completed', 'whole');
       await here.call('CompleteMultipartUpload', upload);
       yield 'went back';
-      if ((await here.content('completed', 'whole')) === 'whole') return 'safe';
-      if (source === 'files') return listedAs(store, /uploads/);
+      const content = await here.content('completed', 'whole');
+      if (content === 'whole') return 'safe';
+      if (source === 'files') return content === undefined ? 'undone' : `the object has ${content}`;
       yield 'accepted';
       if ((await here.content('completed', 'whole')) !== 'whole') return 'the object has not returned';
       return reportedAs(store, new RegExp(upload.UploadId));

@@ -1,14 +1,12 @@
-// The rows for changes that no recovery can derive. The report must name each kind, so that the operator
-// repeats them.
+// The rows for changes that no recovery can derive. The store must have exactly the saved state again, and
+// the operator must be able to repeat the change, as the report advises.
 
 import { isDeepStrictEqual } from 'node:util';
-import { listedAs, type Row } from './row.ts';
+import type { Row } from './row.ts';
 import type { Site } from './store.ts';
 
 interface Change {
   readonly covers: readonly string[];
-  /** What the report must say if the change is lost. */
-  readonly words: RegExp;
   /** The shards alone bring back nothing of what the change has removed. */
   readonly isRemoval?: boolean;
   /** Its result is the second argument of the other two. */
@@ -17,27 +15,38 @@ interface Change {
   readonly read: (site: Site, prepared) => Promise<unknown>;
 }
 
-function rowOf({ covers, words, isRemoval, prepare, change, read }: Change): Row {
+function rowOf({ covers, isRemoval, prepare, change, read }: Change): Row {
   return {
     covers,
-    expected: 'reported',
+    expected: 'undone',
     except: isRemoval ? { shards: 'safe' } : {},
-    async *run(store) {
+    async *run(store, source) {
       const prepared = await prepare?.(store.here);
+      const saved = await read(store.here, prepared);
       yield 'saved';
       await change(store.here, prepared);
       const changed = await read(store.here, prepared);
       yield 'went back';
-      return isDeepStrictEqual(await read(store.here, prepared), changed) ? 'safe' : listedAs(store, words);
+      const found = await read(store.here, prepared);
+      if (isDeepStrictEqual(saved, changed)) return 'the change has no effect';
+      if (isDeepStrictEqual(found, changed)) return 'safe';
+      // Nothing was saved, so the change may also lack what it needs, such as a bucket with Object Lock.
+      if (source === 'shards') return 'undone';
+      if (!isDeepStrictEqual(found, saved))
+        return `${JSON.stringify(saved)} has become ${JSON.stringify(found)}`;
+      await change(store.here, prepared);
+      const repeated = await read(store.here, prepared);
+      return isDeepStrictEqual(repeated, changed)
+        ? 'undone'
+        : `repeating it gives ${JSON.stringify(repeated)}`;
     },
   };
 }
 
 /** Something that one command adds, another one removes, and a third one lists as `name`. */
-function removal(covers: string[], words: RegExp, name: string, [add, remove, list]: string[]): Row {
+function removal(covers: string[], name: string, [add, remove, list]: string[]): Row {
   return rowOf({
     covers,
-    words,
     isRemoval: true,
     prepare: (site) => site.run(add!),
     change: (site) => site.run(remove!),
@@ -46,10 +55,9 @@ function removal(covers: string[], words: RegExp, name: string, [add, remove, li
 }
 
 /** Something that one command sets, and another one shows, optionally for a new bucket. */
-function assignment(covers: string[], words: RegExp, shown: RegExp, [set, show, bucket]: string[]): Row {
+function assignment(covers: string[], shown: RegExp, [set, show, bucket]: string[]): Row {
   return rowOf({
     covers,
-    words,
     prepare: async (site) => bucket !== undefined && site.addBucket(bucket),
     change: (site) => site.run(set!),
     read: async (site) => shown.test(await site.run(show!)),
@@ -57,12 +65,11 @@ function assignment(covers: string[], words: RegExp, shown: RegExp, [set, show, 
 }
 
 /** What the S3 operations `Put<name>` and `Get<name>` set and show. */
-function s3Setting(cover: string, words: RegExp, name: string, input: object): Row {
+function s3Setting(cover: string, name: string, input: object): Row {
   const Bucket = `set-${name.toLowerCase()}`;
   const target = { Bucket, Key: 'first' };
   return rowOf({
     covers: [cover],
-    words,
     prepare: async (site) => {
       await site.addBucket(Bucket, { hasLocks: /Lock|Hold|Retention/.test(name) });
       if (name === 'BucketAcl') await site.call('PutBucketOwnershipControls', { Bucket, OwnershipControls });
@@ -76,7 +83,6 @@ function s3Setting(cover: string, words: RegExp, name: string, input: object): R
   });
 }
 
-const SETTINGS = /buckets: .*settings/;
 const Tagging = { TagSet: [{ Key: 'team', Value: 'red' }] };
 const OwnershipControls = { Rules: [{ ObjectOwnership: 'ObjectWriter' }] };
 const DENIAL = { Effect: 'Deny', Principal: '*', Action: 's3:DeleteObject' };
@@ -86,28 +92,27 @@ const ADMINS = '--account 000000000000';
 export const LOST_CHANGES: Readonly<Record<string, Row>> = {
   'a removed access key': rowOf({
     covers: ['subject k.', 'feature keys'],
-    words: /access keys/,
     isRemoval: true,
     prepare: async (site) => (await site.json('key add --admin')).access_key_id,
     change: (site, id) => site.run(`key remove ${id}`),
     read: async (site, id) => (await site.run('key list')).includes(id),
   }),
-  'a removed user': removal(['feature iam', 'record removed-import.'], /users/, 'leaver', [
+  'a removed user': removal(['feature iam', 'record removed-import.'], 'leaver', [
     'user add leaver --bucket of-leaver',
     'user remove leaver',
     'user list',
   ]),
-  'a removed role': removal(['record role.'], /roles/, 'retired', [
+  'a removed role': removal(['record role.'], 'retired', [
     `role add retired --bucket none --trust-account 000000000000`,
     'role remove retired',
     'role list',
   ]),
-  'a removed identity provider': removal(['record oidc.', 'feature oidc'], /providers/, ISSUER, [
+  'a removed identity provider': removal(['record oidc.', 'feature oidc'], ISSUER, [
     `oidc add ${ISSUER} ${ADMINS} --audience s3`,
     `oidc remove ${ISSUER} ${ADMINS}`,
     'oidc list',
   ]),
-  'a removed account': removal(['record accounts', 'feature accounts'], /accounts/, 'former', [
+  'a removed account': removal(['record accounts', 'feature accounts'], 'former', [
     'account add former',
     'account remove former',
     'account list',
@@ -115,7 +120,6 @@ export const LOST_CHANGES: Readonly<Record<string, Row>> = {
   'a revoked join token': {
     ...rowOf({
       covers: ['record join'],
-      words: /join tokens/,
       prepare: async (site) => (await site.json('token add')).id,
       // The first of two recoveries from a backup has already dropped it.
       change: async (site, id) =>
@@ -128,7 +132,6 @@ export const LOST_CHANGES: Readonly<Record<string, Row>> = {
   // Spinifex removes an account by deleting its buckets. Its own record of the account does not go back.
   'a deleted bucket': rowOf({
     covers: ['subject b.', 'feature account removal'],
-    words: /buckets: .*deleted/,
     prepare: (site) => site.addBucket('deleted'),
     change: async (site) => {
       await site.call('DeleteObject', { Bucket: 'deleted', Key: 'first' });
@@ -138,14 +141,12 @@ export const LOST_CHANGES: Readonly<Record<string, Row>> = {
   }),
   'a deleted object': rowOf({
     covers: ['subject o.'],
-    words: /deletions/,
     prepare: (site) => site.addBucket('emptied'),
     change: (site) => site.call('DeleteObject', { Bucket: 'emptied', Key: 'first' }),
     read: (site) => site.content('emptied', 'first'),
   }),
   'a renamed object': rowOf({
     covers: ['feature rename'],
-    words: /renames/,
     prepare: (site) => site.addBucket('renamed'),
     change: (site) =>
       site.call('RenameObject', { Bucket: 'renamed', Key: 'new', RenameSource: 'renamed/first' }),
@@ -154,7 +155,6 @@ export const LOST_CHANGES: Readonly<Record<string, Row>> = {
   'an append': {
     ...rowOf({
       covers: ['feature append'],
-      words: /uploads/,
       prepare: (site) => site.addBucket('appended'),
       change: (site) => site.put('appended', 'first', { WriteOffsetBytes: 'first'.length }),
       read: (site) => site.content('appended', 'first'),
@@ -164,86 +164,84 @@ export const LOST_CHANGES: Readonly<Record<string, Row>> = {
   'a new version': {
     ...rowOf({
       covers: ['subject v.'],
-      words: /uploads/,
       prepare: (site) => site.addBucket('versioned', { isVersioned: true }),
       change: (site) => site.put('versioned', 'first', { Body: 'later' }),
       read: async (site) =>
-        (await site.call('ListObjectVersions', { Bucket: 'versioned' })).Versions.map((one) => one.VersionId),
+        (await site.call('ListObjectVersions', { Bucket: 'versioned' })).Versions.map((one) => one.ETag),
     }),
     except: { view: 'safe', backup: 'safe', shards: 'safe' },
   },
-  'the quota of an account': assignment(['record quota.'], /quotas/, /7654321/, [
+  'the quota of an account': assignment(['record quota.'], /7654321/, [
     `bucket quota ${ADMINS} --objects 7654321`,
     'account show 000000000000 --json',
   ]),
-  'the quota of a bucket': assignment(['setting quota'], /quotas/, /1234567/, [
+  'the quota of a bucket': assignment(['setting quota'], /1234567/, [
     'bucket quota --bucket capped --objects 1234567',
     'du --json',
     'capped',
   ]),
-  'the rate limit of an account': assignment(['record rate.', 'feature traffic'], /rate limits/, /98765/, [
+  'the rate limit of an account': assignment(['record rate.', 'feature traffic'], /98765/, [
     `bucket rate-limit ${ADMINS} --requests 98765`,
     'bucket rate-limit --json',
   ]),
-  'the rate limit of a bucket': assignment(['setting rateLimit'], /rate limits/, /56789/, [
+  'the rate limit of a bucket': assignment(['setting rateLimit'], /56789/, [
     'bucket rate-limit --bucket limited --requests 56789',
     'bucket rate-limit --json',
     'limited',
   ]),
-  'the read options of a bucket': assignment(
-    ['setting fastReads', 'feature fast reads'],
-    SETTINGS,
-    /chunks/,
-    ['bucket fast-reads --bucket fast --write-once chunks/*', 'bucket fast-reads --bucket fast', 'fast'],
-  ),
+  'the read options of a bucket': assignment(['setting fastReads', 'feature fast reads'], /chunks/, [
+    'bucket fast-reads --bucket fast --write-once chunks/*',
+    'bucket fast-reads --bucket fast',
+    'fast',
+  ]),
   // Each node keeps a copy of the cluster record.
   'a setting of the cluster': {
-    ...assignment(['subject _m.cluster'], /cluster: .*settings/, /86400/, [
+    ...assignment(['subject _m.cluster'], /86400/, [
       'config set reclaim.grace_seconds 86400',
       'config get reclaim.grace_seconds --json',
     ]),
     except: { view: 'safe', backup: 'safe', shards: 'safe' },
   },
-  'a bucket policy': s3Setting('setting policy', /policies/, 'BucketPolicy', {
+  'a bucket policy': s3Setting('setting policy', 'BucketPolicy', {
     Policy: JSON.stringify({
       Version: '2012-10-17',
       Statement: [{ ...DENIAL, Resource: 'arn:aws:s3:::set-bucketpolicy/*' }],
     }),
   }),
-  'Block Public Access': s3Setting('setting publicAccessBlock', SETTINGS, 'PublicAccessBlock', {
+  'Block Public Access': s3Setting('setting publicAccessBlock', 'PublicAccessBlock', {
     PublicAccessBlockConfiguration: { BlockPublicPolicy: true },
   }),
-  'the ownership of objects': s3Setting('setting ownership', SETTINGS, 'BucketOwnershipControls', {
+  'the ownership of objects': s3Setting('setting ownership', 'BucketOwnershipControls', {
     OwnershipControls,
   }),
-  'the ACL of a bucket': s3Setting('setting acl', SETTINGS, 'BucketAcl', { ACL: 'public-read' }),
-  'CORS rules': s3Setting('setting cors', SETTINGS, 'BucketCors', {
+  'the ACL of a bucket': s3Setting('setting acl', 'BucketAcl', { ACL: 'public-read' }),
+  'CORS rules': s3Setting('setting cors', 'BucketCors', {
     CORSConfiguration: { CORSRules: [{ AllowedMethods: ['GET'], AllowedOrigins: ['*'] }] },
   }),
-  'the tags of a bucket': s3Setting('setting tags', SETTINGS, 'BucketTagging', { Tagging }),
-  'default encryption': s3Setting('setting encryption', SETTINGS, 'BucketEncryption', {
+  'the tags of a bucket': s3Setting('setting tags', 'BucketTagging', { Tagging }),
+  'default encryption': s3Setting('setting encryption', 'BucketEncryption', {
     ServerSideEncryptionConfiguration: {
       Rules: [{ ApplyServerSideEncryptionByDefault: { SSEAlgorithm: 'aws:kms' } }],
     },
   }),
-  'a website': s3Setting('setting website', SETTINGS, 'BucketWebsite', {
+  'a website': s3Setting('setting website', 'BucketWebsite', {
     WebsiteConfiguration: { IndexDocument: { Suffix: 'index.html' } },
   }),
-  'access logging': s3Setting('setting logging', SETTINGS, 'BucketLogging', {
+  'access logging': s3Setting('setting logging', 'BucketLogging', {
     BucketLoggingStatus: { LoggingEnabled: { TargetBucket: 'set-bucketlogging', TargetPrefix: 'log/' } },
   }),
-  'Requester Pays': s3Setting('setting requestPayment', SETTINGS, 'BucketRequestPayment', {
+  'Requester Pays': s3Setting('setting requestPayment', 'BucketRequestPayment', {
     RequestPaymentConfiguration: { Payer: 'Requester' },
   }),
-  'a default retention': s3Setting('setting objectLock', SETTINGS, 'ObjectLockConfiguration', {
+  'a default retention': s3Setting('setting objectLock', 'ObjectLockConfiguration', {
     ObjectLockConfiguration: {
       ObjectLockEnabled: 'Enabled',
       Rule: { DefaultRetention: { Mode: 'GOVERNANCE', Days: 1 } },
     },
   }),
-  'the retention of an object': s3Setting('subject v.', /locks/, 'ObjectRetention', {
+  'the retention of an object': s3Setting('subject v.', 'ObjectRetention', {
     Retention: { Mode: 'COMPLIANCE', RetainUntilDate: new Date(Date.now() + 86_400_000) },
   }),
-  'a legal hold': s3Setting('subject v.', /legal holds/, 'ObjectLegalHold', { LegalHold: { Status: 'ON' } }),
-  'the tags of an object': s3Setting('subject o.', /tags/, 'ObjectTagging', { Tagging }),
+  'a legal hold': s3Setting('subject v.', 'ObjectLegalHold', { LegalHold: { Status: 'ON' } }),
+  'the tags of an object': s3Setting('subject o.', 'ObjectTagging', { Tagging }),
 };

@@ -14,9 +14,10 @@ export type Source = 'files' | 'view' | 'backup' | 'shards' | 'current';
 /**
  * - `safe`: the operator need not do anything.
  * - `held`: the report names what has returned, and it acts only after `recovery accept`.
- * - `reported`: a change is lost, and the report says so.
+ * - `reported`: a change is lost, and the report names the very object, key or upload.
+ * - `undone`: the store has the saved state again. The report only says in general to repeat later changes.
  */
-export type Expected = 'safe' | 'held' | 'reported';
+export type Expected = 'safe' | 'held' | 'reported' | 'undone';
 
 /** A row yields each of these in turn, and continues when the store has passed that point. */
 export const STAGES = ['saved', 'went back', 'accepted'] as const;
@@ -42,11 +43,6 @@ export const safeUnless = (isWrong: boolean, fault: string): string => (isWrong 
 export function reportedAs({ report }: Pick<Store, 'report'>, words: RegExp): string {
   const isNamed = report.split('\n\n').some((paragraph) => words.test(paragraph));
   return isNamed ? 'reported' : `the report lacks ${words}:\n${report}`;
-}
-
-/** For a kind of change, which must be in the last paragraph: the guide says to repeat what that names. */
-export function listedAs({ report }: Store, words: RegExp): string {
-  return reportedAs({ report: report.trim().split('\n\n').at(-1)! }, words);
 }
 
 /** For something that has returned, once the row has seen it wait for the acceptance. */
