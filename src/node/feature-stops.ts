@@ -1,5 +1,5 @@
 // Says for every feature how it can stop protecting data, and which finding shows that. features.ts starts no
-// feature without an entry here. List each finding in test/support/protection-stops.ts too.
+// feature without an entry here.
 
 import type { Stops } from '../base/platform/task-stops.ts';
 

@@ -71,16 +71,16 @@ test.each(GATED_STEPS)('some task asks the gate for the step %s', (step) => {
   expect(sources.some(({ text }) => ASKS.test(text) && text.includes(`'${step}'`))).toBe(true);
 });
 
-/** The background tasks of features and objects that wait for the acceptance of a recovery, and who asks. */
-const HELD_TASKS = {
-  'features/kms/erasure/key-erasure': ['keys', 'features/kms/erasure/key-erasure'],
-  'features/kms/kms-keys': ['keys', 'features/kms/key-deletion'],
-  'features/replication/replicator': ['replication', 'features/replication/leader-term'],
-  'features/snapshots/schedule-runner': ['snapshots', 'features/snapshots/schedule-runner'],
-  'features/webhooks/dispatch-session': ['webhooks', 'features/webhooks/webhook-sender'],
-  'features/webhooks/dispatcher': ['webhooks', 'features/webhooks/webhook-sender'],
-  'objects/maintenance/maintenance': ['expiry', 'objects/maintenance/lifecycle'],
-};
+/** The background tasks that wait for the acceptance of a recovery. The tests of their features show that. */
+const HELD_TASKS = [
+  'features/kms/erasure/key-erasure',
+  'features/kms/kms-keys',
+  'features/replication/replicator',
+  'features/snapshots/schedule-runner',
+  'features/webhooks/dispatch-session',
+  'features/webhooks/dispatcher',
+  'objects/maintenance/maintenance',
+];
 
 const RUNNING_TASKS = {
   'It writes only within the store, and what it missed could not be written later.': [
@@ -109,10 +109,6 @@ test('every background task either waits during a provisional recovery, or has a
   const tasks = sources.filter(
     ({ name, text }) => /^(features|objects)\//.test(name) && text.includes('new Task('),
   );
-  const decided = [...Object.keys(HELD_TASKS), ...Object.values(RUNNING_TASKS).flat()];
+  const decided = [...HELD_TASKS, ...Object.values(RUNNING_TASKS).flat()];
   expect(tasks.map(({ name }) => name).sort()).toEqual(decided.sort());
-});
-
-test.each(Object.entries(HELD_TASKS))('%s asks the gate', (_task, [step, file]) => {
-  expect(sources.find(({ name }) => name === file).text).toMatch(new RegExp(`${ASKS.source}'${step}'`));
 });

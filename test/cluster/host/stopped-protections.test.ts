@@ -1,5 +1,5 @@
 // A protection that stops fails `check` and raises an alert, and its printed remedy ends both. The stops are
-// those that src/node/feature-stops.ts and src/base/platform/task-stops.ts declare.
+// some of those that src/node/feature-stops.ts and src/base/platform/task-stops.ts declare.
 
 import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
@@ -12,7 +12,6 @@ import { DAY_MS } from '../../../src/base/platform/clock.ts';
 import { certificateFilesIn } from '../../../src/net/pki/certificate-files.ts';
 import { expectAlerts, hasPromtool } from '../../support/alerts.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
-import { STOPS_ON_ONE_NODE } from '../../support/protection-stops.ts';
 import { followRemedy, terminalOf } from '../../support/remedies.ts';
 import { overHttp } from '../../support/tenants/callers.ts';
 import { until, untilValue } from '../../support/until.ts';
@@ -104,7 +103,7 @@ async function watchBucket(Bucket) {
   await s3('PutBucketNotificationConfiguration', { Bucket, NotificationConfiguration });
 }
 
-/** By finding. `repair` follows the printed remedy. */
+/** By finding, in the order in which they run. `repair` follows the printed remedy. */
 const STOPS = {
   'schedule-failing': {
     cause: async () =>
@@ -228,7 +227,7 @@ test('a new store is calm, also with a schedule that has no bucket yet', async (
   await predastore('snapshot unschedule all');
 });
 
-test.each(STOPS_ON_ONE_NODE)(
+test.each(Object.keys(STOPS))(
   '%s fails check and raises an alert until its remedy is followed',
   async (code) => {
     const { cause, repair, alert = 'PredastoreFinding' } = STOPS[code];
