@@ -9,6 +9,7 @@ import { policyWithScope, scopeOf } from '../auth/policy/key-scope.ts';
 import { refuseDerivedNames } from '../auth/policy/snapshot-names.ts';
 import { checkNewPolicyText } from '../auth/policy/policy-text.ts';
 import type { SecretCipher } from '../auth/secret-cipher.ts';
+import { PUBLISHED_SECRET } from '../contracts/config/published-key.ts';
 import { isFirstKeyOf, type KeyDerivation } from '../contracts/key-derivation.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
@@ -68,8 +69,7 @@ export class AccessKeyChanges {
       throw invalidRequest('importing an existing key needs its id and its secret');
     if (isConfigured(id)) throw invalidRequest(`${id} is already defined in the configuration file`);
     const secret = request.secret_access_key ?? newSecret(random);
-    if (secret.includes('\n'))
-      throw invalidRequest('the secret has more than one line; give only the secret');
+    checkSecret(secret);
     const asked: AccessKeyRecord = {
       v: 1,
       id,
@@ -221,6 +221,14 @@ export function keysToReview(
   kept.sort((a, b) => Number(mayBeOperatorKey(b)) - Number(mayBeOperatorKey(a)));
   const named = kept.slice(0, ACCESS_KEYS_PER_PAGE_MAX).map(({ id }) => id);
   return named.length === 0 ? {} : { keys_to_review: named };
+}
+
+function checkSecret(secret: string): void {
+  if (secret.includes('\n')) throw invalidRequest('the secret has more than one line; give only the secret');
+  if (secret === PUBLISHED_SECRET)
+    throw invalidRequest(
+      'everybody knows this secret, which the development clusters use; choose another one',
+    );
 }
 
 function limitedBySession(key: AccessKeyRecord, { expires: latest, holder }: SessionLimits): AccessKeyRecord {

@@ -5,7 +5,7 @@ import { isLoopback } from '../../base/core/ip-range.ts';
 import { natsNodes, plainListenerOf, type Config } from './config.ts';
 
 /** The example of AWS's documentation, which the files in config/ use. */
-const PUBLISHED_SECRET = 'wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY';
+export const PUBLISHED_SECRET = 'wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY';
 
 /** Access keys also log in to the embedded NATS servers, so their addresses count too. */
 export function refuseExposedPublishedKey(config: Config): void {

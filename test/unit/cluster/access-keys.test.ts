@@ -11,6 +11,7 @@ import { decodeAccessKey } from '../../../src/metadata/records/record-codec.ts';
 import { accessKeyCipher } from '../../../src/cluster/start-identities.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
+import { PUBLISHED_SECRET } from '../../../src/contracts/config/published-key.ts';
 import { TestClock } from '../../support/test-clock.ts';
 
 const ACCOUNT = '111122223333';
@@ -217,6 +218,7 @@ test.each([
     { access_key_id: 'scanner', secret_access_key: 'the secret\na note' },
     /one line/,
   ],
+  ['the published secret', { access_key_id: 'MINE', secret_access_key: PUBLISHED_SECRET }, /everybody knows/],
   ['an expiry in a local form', { expires: '02.11.2140' }, /no time to come/],
   ['a malformed expiry', { expires: 'tomorrow' }, /no time to come/],
 ])('refuses %s', async (_what, asked, words) => {
