@@ -37,7 +37,7 @@ const LINES: Record<string, readonly string[]> = {
   join: [`${SETUP} --token-file token`],
   'key add': [OWNER, '--account 000000000000'],
   status: ['', '--wait'],
-  'key limit': ['--expires never'],
+  'key limit': ['--expires never', '--policy none --admin'],
   'lost list': ['--bucket photos'],
   'lost discard': ['--bucket photos --yes', '--all --yes'],
   'node set': ['--weight 3'],

@@ -64,6 +64,9 @@ const ADDITIONS = {
     ({ uploads: { uploads: upload === undefined ? [UPLOAD] : [] }, expiring: { expiring: [EXPIRING] } })[
       action
     ],
+  // `sample` is a restricted key of the operators' account.
+  AdminListKeys: ({ access_key_id: id }) =>
+    id === 'sample' && { keys: [{ ...exampleOf('AdminListKeys').keys[0], account: '000000000000' }] },
   AdminMembership: () => ({ cluster_id: clusterId, removed: [1] }),
   AdminSettings: ({ key }) =>
     key === 's3.public_endpoint' && { settings: [{ key, stored: 'http://127.0.0.1:9' }] },

@@ -144,7 +144,7 @@ export const SETTERS: readonly Setter[] = [
     line: 'key limit $KEY',
     show: 'key show $KEY',
     options: { ...SCOPE, ...same('--expires', '30d', 'never', 'expires') },
-    more: { 'key limit $KEY --policy none': ['--bucket photos', '--read-only'] },
+    more: { 'key limit $KEY --policy none --admin': ['--bucket photos', '--read-only'] },
     others: ['--account'],
   },
   {
@@ -157,7 +157,10 @@ export const SETTERS: readonly Setter[] = [
     line: 'key limit $KEY',
     show: 'key show $KEY',
     options: { '--policy': ['--policy policy.json', '--bucket photos --read-only', 'policy'] },
-    more: { 'key limit $KEY --policy none': ['--policy'], 'key limit $KEY --policy deny.json': ['--policy'] },
+    more: {
+      'key limit $KEY --policy none --admin': ['--policy'],
+      'key limit $KEY --policy deny.json': ['--policy'],
+    },
   },
   {
     line: 'user add app --update',

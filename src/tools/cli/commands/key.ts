@@ -139,6 +139,13 @@ async function limit(calls: NodeCalls, asked: Asked): Promise<void> {
     throw misuse(
       'key limit needs at least one of --bucket, --read-only, --read-write, --replication, --policy, --expires',
     );
+  if (limits.policy !== undefined) {
+    const { account, is_admin: isAdmin, user, is_user: isUser } = await find(calls, id);
+    // The nodes refuse to limit a user or its keys, and say what to do instead.
+    const isStandalone = user === undefined && isUser !== true;
+    if (isStandalone && (isAdmin !== true || flags.admin === true))
+      requireAdminChoice(flags, account, limits.policy);
+  }
   const isSameScope = Object.keys(scopeIn(flags)).length === 0;
   // The reply does not repeat the policy. That of a replicator follows --bucket, but is no scope.
   const policyOf = ({ policy = '' }: Key, { scope }: Key): string =>
@@ -150,7 +157,12 @@ async function limit(calls: NodeCalls, asked: Asked): Promise<void> {
       subject: `the key ${id}`,
       before: valuesOf(before),
       after: valuesOf({ ...after, policy: limits.policy ?? policyOf(before, after) }),
-      command: ['key', 'limit', id],
+      command: [
+        'key',
+        'limit',
+        id,
+        ...(before.is_admin === true && after.is_admin !== true ? ['--admin'] : []),
+      ],
       merges: true,
     }),
   });

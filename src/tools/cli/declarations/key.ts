@@ -13,6 +13,8 @@ const LIMITS = {
   '--expires WHEN': '30d, 12h, 2027-01-31 (UTC), 2027-01-31T18:00+02:00, or "never"',
 } as const;
 
+const ADMIN = { '--admin': 'the key may manage the cluster, and create keys for every account' } as const;
+
 const SCOPE = ['bucket', 'read-only', 'read-write', 'replication', 'no-replication'] as const;
 
 const LIMIT_RULES = {
@@ -34,7 +36,7 @@ export const KEY = {
       options: {
         '--name TEXT': 'descriptive name',
         ...LIMITS,
-        '--admin': 'the key may manage the cluster, and create keys for every account',
+        ...ADMIN,
         '--id ID': 'import an existing key, with --secret-file',
         '--secret-file FILE': 'the secret of that key',
       },
@@ -44,8 +46,8 @@ export const KEY = {
     limit: {
       args: 'ID',
       summary: 'change the buckets, access, policy or expiry of a key, and keep the rest',
-      options: LIMITS,
-      rules: LIMIT_RULES,
+      options: { ...LIMITS, ...ADMIN },
+      rules: { ...LIMIT_RULES, needs: { admin: ['policy'] } },
     },
     remove: {
       args: 'ID',
@@ -56,7 +58,7 @@ export const KEY = {
   sharesOptions: true,
   options: { ...OWNER_OPTION, ...JSON_OPTION },
   details: `For an application, use predastore user add. A key of account 000000000000, the default after init,
-needs --admin unless --bucket, --read-only or its policy restricts it.
+needs --admin unless --bucket, --read-only or its policy restricts it; key limit needs it to lift that.
 To replace a policy from a file, give --bucket with --read-only or --read-write.
 Changes take effect at once on every node. These commands do not affect keys in the configuration file.`,
 } as const;

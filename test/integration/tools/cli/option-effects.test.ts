@@ -88,3 +88,18 @@ test.each([`key show KEY ${OWNER}`, `kms show KEY ${OWNER}`, 'stat photos --vers
     expect((await traceOf(line.split(' '))).text).toMatch(/predastore: warning: .*\n0$/s);
   },
 );
+
+test.each([
+  ['sample --policy none', /add --admin/],
+  ['sample --policy policy --admin', /--admin needs/],
+  ['of-a-tenant --policy none --admin', /--admin needs/],
+])('predastore key limit %s is refused', async (line, words) => {
+  const { text } = await traceOf(`key limit ${line}`.split(' '));
+  expect(text).toMatch(words);
+  expect(text).not.toContain('AdminLimitKey');
+});
+
+test.each(['sample --policy none --admin', 'sample --policy policy', 'of-a-tenant --policy none'])(
+  'predastore key limit %s changes the key',
+  async (line) => expect((await traceOf(`key limit ${line}`.split(' '))).text).toContain('AdminLimitKey'),
+);
