@@ -13,7 +13,7 @@
 import { messageOf, rootCodeOf } from '../core/errors.ts';
 import { untilTickMs, type Clock } from './clock.ts';
 import type { Logger } from './log.ts';
-import { reportsFailingSteps, type TaskName } from './task-stops.ts';
+import { reportsFailingSteps, type TASK_STOPS, type TaskName } from './task-stops.ts';
 
 /** A pause that sets no timer. */
 export const AT_ONCE = -1;
@@ -54,6 +54,13 @@ export interface TaskOptions {
   /** Describes how far the work is, for operators. */
   readonly progress?: () => string | undefined;
 }
+
+/** Only these may have `onFailure`, with which a task never causes the finding `task-failed`. */
+export type RetryingTaskName = {
+  [Name in TaskName]: 'task-failed' extends keyof (typeof TASK_STOPS)[Name] ? never : Name;
+}[TaskName];
+
+type StartableOptions = TaskOptions & ({ readonly onFailure?: never } | { readonly name: RetryingTaskName });
 
 interface TaskStatus extends Readonly<Totals> {
   readonly name: string;
@@ -113,7 +120,7 @@ export class Task {
   #stepBeganMs: number | undefined;
   #hasNotedFailure = false;
 
-  constructor(options: TaskOptions) {
+  constructor(options: StartableOptions) {
     const { totals } = registryOf(options.clock);
     this.#options = options;
     this.#totals = totals.get(options.name) ?? { runs: 0, failures: 0 };

@@ -23,7 +23,7 @@ import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
 import type { RequestGate } from '../../s3/gateway/request-gate.ts';
 import { describeBlockedRoutes } from '../nats-server/port-probes.ts';
 import { busOptionsOf, startBus, type BusPlan } from '../nats-server/start-bus.ts';
-import { Task, type TaskOptions } from '../../base/platform/task.ts';
+import { Task, type RetryingTaskName } from '../../base/platform/task.ts';
 import { followingRecord, RemovedNodeError } from '../layout/cluster-layout.ts';
 import { duplicateProcessError } from '../duplicate-process.ts';
 import { canCancelForming } from './cancel-forming.ts';
@@ -271,7 +271,7 @@ export class LocalRole {
       );
   }
 
-  #repeat(name: TaskOptions['name'], step: () => Promise<number>): void {
+  #repeat(name: RetryingTaskName, step: () => Promise<number>): void {
     const { clock, logger } = this.#parts.runtime;
     new Task({
       ...followingRecord(this.#parts.layout),

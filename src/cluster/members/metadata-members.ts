@@ -17,7 +17,7 @@ import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';
 import { natsServerName } from '../nats-server/nats-conf.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
-import { Task, warnOfFailure, type TaskOptions } from '../../base/platform/task.ts';
+import { Task, warnOfFailure, type RetryingTaskName, type TaskOptions } from '../../base/platform/task.ts';
 import { invalidRequest } from '../../contracts/s3-errors.ts';
 import { ringOfConfig } from '../cluster-ring.ts';
 import { followingRecord, type ClusterLayout } from '../layout/cluster-layout.ts';
@@ -87,7 +87,7 @@ export class MetadataMembers {
     const members = new MetadataMembers(parts, await StreamAdmin.open(connection));
     participant.metadata = metadata;
     if (layout.config.nats.urls.length > 0) return members;
-    const startTask = (name: TaskOptions['name'], step: TaskOptions['step']): Task =>
+    const startTask = (name: RetryingTaskName, step: TaskOptions['step']): Task =>
       new Task({
         ...followingRecord(layout),
         name,

@@ -12,7 +12,7 @@
 
 import type { LeaderLease } from '../../cluster/election/leader-lease.ts';
 import { untilTickMs } from '../../base/platform/clock.ts';
-import { Task, warnOfFailure, type TaskOptions } from '../../base/platform/task.ts';
+import { Task, warnOfFailure, type RetryingTaskName, type TaskOptions } from '../../base/platform/task.ts';
 import { DispatchSession, type SessionParts } from './dispatch-session.ts';
 
 /** The key of the lease in the KV bucket `s3_events`. */
@@ -66,7 +66,7 @@ export class WebhookDispatcher {
     return this.#parts.table.list().length === 0;
   }
 
-  #taskOf(name: TaskOptions['name'], signal: AbortSignal, step: TaskOptions['step']): Task {
+  #taskOf(name: RetryingTaskName, signal: AbortSignal, step: TaskOptions['step']): Task {
     const { clock, logger } = this.#parts;
     const onFailure = warnOfFailure(logger, 'delivering to webhooks was interrupted');
     return new Task({ name, clock, signal, step, intervalMs: AFTER_FAILURE_MS, onFailure });

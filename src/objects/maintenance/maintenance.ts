@@ -3,7 +3,13 @@
 
 import { calendarOf } from '../expiry.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
-import { supervise, Task, warnOfFailure, type TaskOptions } from '../../base/platform/task.ts';
+import {
+  supervise,
+  Task,
+  warnOfFailure,
+  type RetryingTaskName,
+  type TaskOptions,
+} from '../../base/platform/task.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { counted } from '../../base/core/amounts.ts';
 import { RepairQueue } from './repair-queue.ts';
@@ -234,7 +240,10 @@ export class Maintenance {
 }
 
 /** No pause is longer than a day. A pass that is not due yet does nothing. */
-function taskOf({ clock, logger }: MaintenanceContext, options: Omit<TaskOptions, 'clock'>): Task {
+function taskOf(
+  { clock, logger }: MaintenanceContext,
+  options: Omit<TaskOptions, 'clock'> & { readonly name: RetryingTaskName },
+): Task {
   const { firstAfterMs = DAY_MS, intervalMs = DAY_MS } = options;
   return new Task({
     ...options,

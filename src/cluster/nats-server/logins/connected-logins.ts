@@ -19,7 +19,7 @@ import {
 import { messageOf } from '../../../base/core/errors.ts';
 import type { Clock } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
-import { DONE, Task, type TaskOptions } from '../../../base/platform/task.ts';
+import { DONE, Task, type RetryingTaskName } from '../../../base/platform/task.ts';
 import { RouteBacklogs, type RoutedServer } from './route-backlogs.ts';
 
 const CHECK_INTERVAL_MS = 2_000;
@@ -124,7 +124,7 @@ export class ConnectedLogins {
   }
 
   /** Repeats `check` until no login is left. */
-  #repeat(name: TaskOptions['name'], everyMs: number, check: (task: Task) => Promise<void>): void {
+  #repeat(name: RetryingTaskName, everyMs: number, check: (task: Task) => Promise<void>): void {
     if (this.#repeating.has(name)) return;
     this.#repeating.add(name);
     const { clock, logger } = this.#parts;
