@@ -63,12 +63,7 @@ func Connect(ctx context.Context, config Config, more ...nats.Option) (*Client, 
 	if config.URL == "" || config.KeyFile == "" {
 		return nil, invalid("URL and KeyFile are required: `predastore client-key FILE` prints NATS_URL and NATS_NKEY")
 	}
-	key, err := nats.NkeyOptionFromSeed(config.KeyFile)
-	if err != nil {
-		return nil, local("ValidationError", "the key file cannot be read", err)
-	}
 	options := []nats.Option{
-		key,
 		nats.Name("predastore-go"),
 		nats.CustomInboxPrefix(cmp.Or(config.InboxPrefix, ClientInboxPrefix)),
 		nats.MaxReconnects(-1),
@@ -77,8 +72,17 @@ func Connect(ctx context.Context, config Config, more ...nats.Option) (*Client, 
 		nats.Timeout(replyTimeout),
 	}
 	if config.CAFile != "" {
-		options = append(options, nats.RootCAs(config.CAFile))
+		trust, err := trustFile(config.CAFile)
+		if err != nil {
+			return nil, err
+		}
+		options = append(options, trust)
 	}
+	key, err := nats.NkeyOptionFromSeed(config.KeyFile)
+	if err != nil {
+		return nil, local("ValidationError", "the key file cannot be read", err)
+	}
+	options = append(options, key)
 	conn, err := nats.Connect(config.URL, append(append(options, more...), localServerFirst, Failover())...)
 	if err != nil {
 		return nil, local("ServiceUnavailable", "no NATS server accepted the connection", err)
