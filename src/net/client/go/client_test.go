@@ -228,6 +228,24 @@ func TestAResumedDownloadNeverMixesVersions(t *testing.T) {
 	b.expectBody(replacedDuringDownload(), data)
 }
 
+func TestACallFailsAtOnceWhileItsConnectionDrains(t *testing.T) {
+	b := sharedBucket(t)
+	conn, drains, result := b.inbox.conn, make(chan struct{}), make(chan error)
+	_, err := conn.Subscribe("jobs", func(*nats.Msg) {
+		<-drains
+		_, err := b.PutObject(t.Context(), &PutObjectInput{Bucket: b.name, Key: "late"})
+		result <- err
+	})
+	must(t, err)
+	must(t, conn.Publish("jobs", nil))
+	must(t, conn.Flush())
+	must(t, conn.Drain())
+	close(drains)
+	failure := expectCode(t, <-result, "RequestCanceled")
+	expectEqual(t, failure.Unwrap(), nats.ErrConnectionDraining)
+	expectEqual(t, failure.OutcomeUnknown, false)
+}
+
 func TestConcurrentCallsShareAClient(t *testing.T) {
 	b := sharedBucket(t)
 	var group sync.WaitGroup

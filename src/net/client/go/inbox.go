@@ -223,6 +223,10 @@ func (x *exchange) check() *Error {
 	if conn.IsClosed() {
 		return local("RequestCanceled", "the connection is closed", nats.ErrConnectionClosed)
 	}
+	// A drain ends the subscription for replies at once, although the connection stays open.
+	if conn.IsDraining() {
+		return local("RequestCanceled", "the connection is draining; drain your subscriptions before the connection", nats.ErrConnectionDraining)
+	}
 	if !conn.IsConnected() || conn.Stats().Reconnects != x.reconnects {
 		return unreachable("the connection to NATS was lost", nats.ErrDisconnected)
 	}
