@@ -30,6 +30,8 @@ export interface ReplyBody extends OutgoingBody {
   readonly isStream?: boolean;
   /** Present if the node sends digests of the body. They are complete after `bytes` has ended. */
   readonly claims?: (() => readonly DigestClaim[]) | undefined;
+  /** Makes the stream ask `canResume` before it leaves a silent node. Otherwise it waits for its timeout. */
+  readonly leaveOnlyIf?: (canResume: () => Promise<boolean>) => void;
 }
 
 export interface CallReply<Result = Readonly<Record<string, unknown>>> {

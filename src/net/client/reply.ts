@@ -22,6 +22,7 @@ import type { BusMessage } from '../bus/rpc/reply-inbox.ts';
 import type { StreamWindow } from '../bus/body/stream-windows.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { Timer } from '../../base/platform/clock.ts';
+import { settled } from '../../base/platform/task.ts';
 import type { CallReply, ClientParts, ReplyBody } from './call.ts';
 import { CONFIRM_MS, type Watched, type WatchedCall } from './silence-watch.ts';
 
@@ -122,6 +123,7 @@ async function lazyBody(parts: ClientParts, stream: OfferedStream): Promise<Repl
   let receiver: BodyReceiver | undefined;
   let unread: Timer | undefined;
   let early: StreamWindow | undefined;
+  let mayLeave = (): Promise<boolean> => Promise.resolve(true);
   const releaseEarly = (): void => {
     early?.release();
     early = undefined;
@@ -153,17 +155,24 @@ async function lazyBody(parts: ClientParts, stream: OfferedStream): Promise<Repl
   });
   const bytes = new LazyBytes(async () => {
     forget();
-    return (receiver = await receive(parts, stream, early ?? (await takeWindow())));
+    return (receiver = await receive(parts, stream, early ?? (await takeWindow()), () => mayLeave()));
   }, decline);
   const claims = (): readonly DigestClaim[] => receiver?.claims ?? [];
   const { lengthBytes, announced } = stream;
-  return { lengthBytes, bytes, isStream: true, claims: announced === undefined ? undefined : claims };
+  return {
+    lengthBytes,
+    bytes,
+    isStream: true,
+    claims: announced === undefined ? undefined : claims,
+    leaveOnlyIf: (canResume) => (mayLeave = canResume),
+  };
 }
 
 async function receive(
   parts: ClientParts,
   stream: OfferedStream,
   { shape, release }: StreamWindow,
+  mayLeave: () => Promise<boolean>,
 ): Promise<BodyReceiver> {
   const { ack, lengthBytes } = stream;
   try {
@@ -179,9 +188,12 @@ async function receive(
         watched?.end();
       },
     });
+    const leave = async (error: Error): Promise<void> => {
+      if (await mayLeave()) receiver.abort(error);
+    };
     const watched = stream.watch?.({
       confirmMs: stream.canResume ? CONFIRM_MS.repeatable : undefined,
-      onSilent: (error) => receiver.abort(error),
+      onSilent: (error) => settled(leave(error), 'the stream still has its own timeout'),
       progress: () => receiver.receivedBytes,
     });
     const start = JSON.stringify({ chunk: shape.chunkBytes, window: shape.windowChunks });

@@ -3,12 +3,14 @@
 //
 // Invariants:
 //   1. Each byte is delivered once, in order. If the object was replaced, the download continues from its
-//      version id, or fails with the original error if that version is gone.
+//      version id, or fails with PreconditionFailed if that version is gone.
 //   2. The last piece is delivered only after the verification. An iteration that ends without an error has
 //      delivered every byte.
 //   3. Without a stored digest, each stream is compared with the CRC32C that the node sends at its end. An
 //      interrupted stream has none, so its bytes are fetched a second time and compared with those.
 //   4. The signal and `cancel()` release the stream at once, whether or not it is being read.
+//   5. A silent node is left only if another one can send the object. The data of a replaced object is kept
+//      only for the stream that was reading it.
 
 import { collect, releaseBody } from '../../base/core/body.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
@@ -52,6 +54,7 @@ export interface ResumeParts {
 
 const WHOLE_BYTES_MAX = 64 * 1024 * 1024;
 const RANGE_PATTERN = /^bytes (\d+)-(\d+)\//;
+const REPLACED = 'The download was interrupted, and the object has been replaced or deleted.';
 const DONE = { done: true, value: undefined } as const;
 
 /** Its methods work without `this`, so that a caller may destructure them. */
@@ -83,7 +86,7 @@ class Download {
     const { body, parameters, result, options, endings } = parts;
     const verifies = options.verify !== false;
     this.#parts = parts;
-    this.#body = body;
+    this.#adopt(body);
     this.#lengthBytes = body.lengthBytes;
     this.#expected = verifies ? expectedDigestOf(parameters, result, body.lengthBytes) : undefined;
     this.verification = this.#expected?.source ?? (verifies && body.claims ? 'transfer' : 'none');
@@ -154,11 +157,11 @@ class Download {
   #fail(failure: S3Error | undefined): void {
     if (failure === undefined || this.#failure !== undefined) return;
     this.#failure = failure;
-    this.#resumption?.aborter.abort();
     this.#release();
   }
 
   #release(): void {
+    this.#resumption?.aborter.abort();
     if (this.#body !== undefined) settled(releaseBody(this.#body), 'the body is not needed');
     this.#body = undefined;
     this.#parts.endings.signal?.removeEventListener('abort', this.#onAbort);
@@ -169,12 +172,11 @@ class Download {
     const whole = expected && (await createDigest(expected.algorithm));
     let received = 0;
     let last: Uint8Array | undefined;
-    let interruption: unknown;
     do {
       const from = received;
-      const body = this.#body ?? (await this.#fetch(from, this.#lengthBytes, interruption));
+      const body = this.#body ?? this.#adopt(await this.#fetch(from, this.#lengthBytes));
       const digest = this.verification === 'transfer' ? createCrc32c() : whole;
-      interruption = undefined;
+      let interruption: unknown;
       try {
         for await (const piece of body.bytes) {
           received += this.#take(piece, digest);
@@ -203,16 +205,16 @@ class Download {
   async #verifyStream(body: ReplyBody, { from, to, digest, interruption }: ReadStream): Promise<void> {
     // Without a CRC32C from the end of the stream, only a second read can verify the bytes.
     if (interruption !== undefined || body.claims === undefined) {
-      requireDigest(digest, await this.#crcOfSecondRead(from, to, interruption));
+      requireDigest(digest, await this.#crcOfSecondRead(from, to));
       return;
     }
     requireDigest(digest, body.claims().find(({ algorithm }) => algorithm === 'crc32c')?.digest);
   }
 
-  async #crcOfSecondRead(from: number, to: number, cause: unknown): Promise<Buffer> {
+  async #crcOfSecondRead(from: number, to: number): Promise<Buffer> {
     const digest = createCrc32c();
     for (let at = from; at < to;) {
-      const body = await this.#fetch(at, to, cause);
+      const body = this.#adopt(await this.#fetch(at, to));
       try {
         for await (const piece of body.bytes) at += this.#take(piece, digest);
         requireEnd(at, to);
@@ -240,7 +242,7 @@ class Download {
   }
 
   /** Requests the bytes of the body from `from` to before `to`. */
-  async #fetch(from: number, to: number, cause: unknown): Promise<ReplyBody> {
+  async #fetch(from: number, to: number): Promise<ReplyBody> {
     const { result, fetch } = this.#parts;
     const start = startOf(result);
     // A request may name a part or a range, but not both.
@@ -253,7 +255,7 @@ class Download {
       try {
         this.#requireWanted();
         const { body } = await fetch({ ...rest, ...version }, this.#resuming().aborter.signal);
-        return this.#adopt(body, to - from);
+        return requireLength(body, to - from);
       } catch (error) {
         if (!isReplaced(error)) {
           await this.#pause(error);
@@ -261,17 +263,28 @@ class Download {
         }
         // The original may still exist as a version. Without versioning, the rest is gone.
         const { VersionId } = result;
-        if (VersionId === undefined || 'VersionId' in version) throw s3ErrorOf(cause ?? error);
+        if (VersionId === undefined || 'VersionId' in version)
+          throw new S3Error('PreconditionFailed', REPLACED, {}, error);
         version = { VersionId };
       }
     }
   }
 
-  #adopt(body: ReplyBody | undefined, lengthBytes: number): ReplyBody {
+  #adopt(body: ReplyBody): ReplyBody {
     this.#body = body;
-    if (body?.lengthBytes === lengthBytes && this.#failure === undefined) return body;
-    if (body !== undefined) settled(releaseBody(body), 'the body is not needed');
-    throw new PredastoreError('peer-protocol', 'the node has sent another range than the requested one');
+    body.leaveOnlyIf?.(() => this.#canResume());
+    if (this.#failure === undefined) return body;
+    this.#release();
+    throw this.#failure;
+  }
+
+  #canResume(): Promise<boolean> {
+    return this.#fetch(0, 1)
+      .then(releaseBody)
+      .then(
+        () => true,
+        () => false,
+      );
   }
 }
 
@@ -284,8 +297,14 @@ interface ReadStream {
 }
 
 function isReplaced(error: unknown): boolean {
-  const { code } = s3ErrorOf(error);
-  return code === 'PreconditionFailed' || code === 'NoSuchKey';
+  const { status } = s3ErrorOf(error);
+  return status === 404 || status === 412;
+}
+
+function requireLength(body: ReplyBody | undefined, lengthBytes: number): ReplyBody {
+  if (body?.lengthBytes === lengthBytes) return body;
+  if (body !== undefined) settled(releaseBody(body), 'the body is not needed');
+  throw new PredastoreError('peer-protocol', 'the node has sent another range than the requested one');
 }
 
 function requireEnd(received: number, lengthBytes: number): void {

@@ -168,7 +168,7 @@ export function describeDownloads(bench) {
   });
 
   test.each([
-    ['plain', { error: { code: expect.stringMatching(/^(PreconditionFailed|ServiceUnavailable)$/) } }],
+    ['plain', { error: { code: 'PreconditionFailed' } }],
     ['versioned', readOf(large)],
     ['versioned', readOf(large), 'bytes=0-'],
   ])('that resumes in a %s bucket takes no bytes of a newer object', async (...[bucket, expected, Range]) => {

@@ -5,6 +5,8 @@
 //  2. A body is verified before its last bytes are delivered. An error that came with them would be
 //     dropped by io.ReadFull.
 //  3. Read returns io.EOF only after ContentLength bytes.
+//  4. A silent node is left only if another one can send the object. The data of a replaced object is
+//     kept only for the stream that was reading it.
 
 package predastore
 
@@ -178,7 +180,7 @@ func (d *download) fetchOnce(req request) (*GetObjectOutput, *Error) {
 	if err != nil {
 		return nil, err
 	}
-	d.stream = stream
+	d.stream, stream.canResume = stream, d.canResume
 	context.AfterFunc(d.ctx, stream.close)
 	return output, nil
 }
@@ -265,9 +267,8 @@ func (d *download) readAgain() *Error {
 	if d.verified == d.offset {
 		return nil
 	}
-	second, digest := d.client.newDownload(d.ctx, d.input), newDigest(transferAlgorithm)
+	second, digest := d.another(d.verified, d.offset-d.verified), newDigest(transferAlgorithm)
 	defer second.cancel()
-	second.etag, second.version, second.offset, second.remaining = d.etag, d.version, d.verified, d.offset-d.verified
 	err := second.fetchRest()
 	for err == nil && second.remaining > 0 {
 		var piece []byte
@@ -280,6 +281,19 @@ func (d *download) readAgain() *Error {
 	d.digest.Reset()
 	d.verified = d.offset
 	return err
+}
+
+// another prepares a second download of the same version.
+func (d *download) another(offset, length int64) *download {
+	second := d.client.newDownload(d.ctx, d.input)
+	second.etag, second.version, second.offset, second.remaining = d.etag, d.version, offset, length
+	return second
+}
+
+func (d *download) canResume() bool {
+	trial := d.another(0, 1)
+	defer trial.cancel()
+	return trial.fetchRest() == nil
 }
 
 func (d *download) resume(cause *Error) *Error {

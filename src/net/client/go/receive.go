@@ -32,7 +32,8 @@ type receiver struct {
 	offer           bodyOffer
 	received, acked int64
 	receivedBytes   int64
-	claims          []claim // of the end
+	claims          []claim     // of the end
+	canResume       func() bool // if set, it decides whether a silent node is left
 }
 
 func startReceiver(x *exchange, offer bodyOffer) (*receiver, *Error) {
@@ -86,7 +87,7 @@ func (r *receiver) next(ctx context.Context) ([]byte, *Error) {
 func (r *receiver) receive(ctx context.Context) (*nats.Msg, *Error) {
 	probe := func() *Error { return r.publish(&nats.Msg{Subject: r.offer.Ack + ".q", Reply: r.subject}) }
 	msg, err := r.exchange.next(ctx, streamTimeout, probe)
-	for msg == wakeUp {
+	for msg == wakeUp || r.staysAfter(err) {
 		msg, err = r.exchange.next(ctx, streamTimeout, probe)
 	}
 	switch {
@@ -98,4 +99,13 @@ func (r *receiver) receive(ctx context.Context) (*nats.Msg, *Error) {
 		return nil, errorIn(msg)
 	}
 	return msg, nil
+}
+
+// staysAfter reports whether the stream keeps waiting for a silent node, until its timeout.
+func (r *receiver) staysAfter(err *Error) bool {
+	if err == nil || !err.silent || r.canResume == nil || r.canResume() {
+		return false
+	}
+	r.watch = nil
+	return true
 }
