@@ -106,6 +106,9 @@ const ZERO_IS_ABSENT = new Set([
 const EMPTY_IS_A_VALUE =
   /^((Lifecycle|Replication)Rule\w*\.Prefix|Redirect\.ReplaceKey\w+|Condition\.KeyPrefixEquals|UpdateRoleInput\.Description)$/;
 
+/** Programs for release 0.9.0 use these as strings, so they cannot become pointers. */
+const CONDITION = /If(None)?Match$|^ObjectIdentifier\.ETag$/;
+
 /** The `Date` of a lifecycle rule stays text, because the node returns it in any form that it was given. */
 const TIME =
   /^(\w+Date|LastModified|\w+Time|\w*If(Unm|M)odifiedSince|\w+Until|Initiated|Created|LastRun|ReplicaModified|expiration)$/;
@@ -131,7 +134,7 @@ export class GoTypes {
       return {
         name,
         type: FIELD_TYPES[`${parent}.${member}`] ?? pointer + this.#typeOf(site, shape),
-        about: aboutOf(shape.schema),
+        about: aboutOf(shape.schema, isSent && CONDITION.test(`${parent}.${member}`)),
         ...(name !== member && { jsonName: member }),
         omitsZero: isSent && !shape.needed,
       };
@@ -192,8 +195,9 @@ function plainTypeOf(site: Site, schema: JsonSchema): string {
   }
 }
 
-function aboutOf(schema: JsonSchema): string | undefined {
+function aboutOf(schema: JsonSchema, isCondition: boolean): string | undefined {
   const values = schema['enum'] as readonly string[] | undefined;
   const sentences = [schema['description'] as string | undefined, values && `Values: ${values.join(', ')}.`];
+  if (isCondition) sentences.push('An empty string means no condition, so pass Required(etag).');
   return sentences.filter((sentence) => sentence !== undefined).join(' ') || undefined;
 }

@@ -65,6 +65,9 @@ func (r *request) problemIn(value reflect.Value) string {
 	if value.Kind() == reflect.Interface {
 		return r.problemIn(value.Elem())
 	}
+	if value.Kind() == reflect.String && value.String() == missingValue {
+		return " is required, but empty"
+	}
 	if value.Kind() == reflect.String && !utf8.ValidString(value.String()) {
 		return notText
 	}
