@@ -7,12 +7,13 @@
 //   R1. An entry ends exactly once: its owner calls `forget`, or its listener receives a failure.
 //   R2. When the connection is lost, every entry fails immediately, because its reply may have been lost.
 
-import type { Msg, MsgHdrs, Subscription } from '@nats-io/transport-node';
+import { InvalidArgumentError, type Msg, type MsgHdrs, type Subscription } from '@nats-io/transport-node';
 
 import { invalidConfig, PredastoreError, wrapError } from '../../../base/core/errors.ts';
 import { CALLS_PENDING_MAX } from '../../../base/core/limits.ts';
 import { lagFree, type Clock, type TimeoutClock } from '../../../base/platform/clock.ts';
 import type { Random } from '../../../base/platform/random.ts';
+import { validationError } from '../../../contracts/s3-errors.ts';
 import type { BusConnection } from '../connection.ts';
 import { isLoginStreamSubject, isReplySubject } from '../body/body-stream.ts';
 import { Sweep } from '../sweep.ts';
@@ -29,8 +30,8 @@ export interface ReplyListener {
   onMessage(msg: Msg): void;
   /** The server has dropped a message to `subject`, because this connection may not publish there. */
   onRefusedPublish?(subject: string): void;
-  /** Called if no message arrives within the silence timeout, or if the connection is lost. */
-  onFailure(error: PredastoreError): void;
+  /** Called if no message arrives within the silence timeout, or if the request or the connection fails. */
+  onFailure(error: Error): void;
 }
 
 interface PendingCall {
@@ -113,8 +114,15 @@ export class ReplyInbox {
       this.#connection.nats.publish(subject, payload, { reply: this.#prefix + id, headers });
     } catch (error) {
       this.#pending.delete(id);
-      call.listener.onFailure(wrapError('peer-unreachable', 'a request could not be sent', error));
+      call.listener.onFailure(this.#refusalOf(error));
     }
+  }
+
+  #refusalOf(error: unknown): Error {
+    if (!(error instanceof InvalidArgumentError && error.message.includes('max_payload')))
+      return wrapError('peer-unreachable', 'a request could not be sent', error);
+    const limit = `the ${this.#connection.maxPayloadBytes} bytes of a NATS message`;
+    return validationError(`The parameters and options of the request exceed ${limit}. Shorten them.`);
   }
 
   /** Fails all pending calls at once, because no reply can reach them. */
