@@ -343,7 +343,7 @@ function natsRequest(afterMs: number, call: (signal: AbortSignal) => Promise<unk
 function natsUpload(
   { fraction, afterMs }: Attempt,
   call: (
-    body: { Body: AsyncIterable<Uint8Array>; ContentLength: number },
+    body: { Body: () => AsyncIterable<Uint8Array>; ContentLength: number },
     signal: AbortSignal,
   ) => Promise<unknown>,
 ): Promise<string> {
@@ -352,7 +352,7 @@ function natsUpload(
       yield UPLOAD.subarray(0, Math.ceil(fraction * UPLOAD.length));
       if (fraction < 1) await hangUp(afterMs);
     }
-    const reply = call({ Body: pieces(), ContentLength: UPLOAD.length }, signal);
+    const reply = call({ Body: pieces, ContentLength: UPLOAD.length }, signal);
     return fraction < 1 ? reply : Promise.race([reply, hangUp(afterMs)]);
   });
 }

@@ -14,8 +14,13 @@ import { withCrc32c } from '../bus/body/body-checksum.ts';
 import { cancellationOf, type Endings } from './call-errors.ts';
 import { isEncodable, kindOf } from './checked-input.ts';
 
-/** Text is UTF-8. A stream, such as Node's Readable, yields bytes and is read once. */
-export type BodyInput = string | Uint8Array | AsyncIterable<Uint8Array>;
+/**
+ * Text is UTF-8. A stream, such as Node's Readable, yields bytes and is read once. A function opens the same
+ * bytes again for each attempt, and needs `ContentLength`.
+ */
+export type BodyInput = string | Uint8Array | AsyncIterable<Uint8Array> | (() => AsyncIterable<Uint8Array>);
+
+export type Content = Uint8Array | CallerStream | ReopenedStream;
 
 export interface BodySource {
   /** Whether `open` may be called more than once. */
@@ -36,27 +41,76 @@ const DONE = { done: true, value: undefined } as const;
 /** A generator that has ended looks like an empty one, so a caller's retry would store an empty object. */
 const used = new WeakSet<AnyIterator>();
 
-export function contentOf(given: unknown, endings: Endings): Uint8Array | CallerStream {
+export function contentOf(given: unknown, endings: Endings): Content {
   if (isUint8Array(given)) return given;
+  if (typeof given === 'function') return new ReopenedStream(given as () => AnyStream, endings);
   if (typeof given !== 'string') return new CallerStream(given as AnyStream, endings);
   if (isEncodable(given)) return Buffer.from(given);
   throw validationError('Body has half of a surrogate pair, which UTF-8 cannot encode. Pass bytes instead.');
 }
 
 /** Every body carries a CRC32C, so that the node rejects one that was changed in transit. */
-export function sourceOf(content: Uint8Array | CallerStream, declared: unknown): BodySource {
-  if (content instanceof CallerStream) {
-    if (typeof declared !== 'number' || !Number.isSafeInteger(declared) || declared < 0)
-      throw validationError('ContentLength must be a whole number of bytes.');
-    return { repeatable: false, open: () => withCrc32c({ lengthBytes: declared, bytes: content }) };
+export function sourceOf(content: Content | AsyncIterable<Uint8Array>, declared: unknown): BodySource {
+  if (isUint8Array(content)) {
+    const lengthBytes = content.length;
+    if (typeof declared === 'number' && declared !== lengthBytes)
+      throw wrongLength(declared, String(lengthBytes));
+    return { repeatable: true, open: () => withCrc32c({ lengthBytes, bytes: once(content) }) };
   }
-  const lengthBytes = content.length;
-  if (typeof declared === 'number' && declared !== lengthBytes)
-    throw new S3Error(
-      'IncompleteBody',
-      `ContentLength is ${declared}, but the body has ${lengthBytes} bytes.`,
-    );
-  return { repeatable: true, open: () => withCrc32c({ lengthBytes, bytes: once(content) }) };
+  const lengthBytes = statedLengthOf(declared);
+  if (content instanceof ReopenedStream)
+    return { repeatable: true, open: () => withCrc32c({ lengthBytes, bytes: content.open() }) };
+  return { repeatable: false, open: () => withCrc32c({ lengthBytes, bytes: content }) };
+}
+
+export function statedLengthOf(declared: unknown): number {
+  if (typeof declared === 'number' && Number.isSafeInteger(declared) && declared >= 0) return declared;
+  throw validationError('ContentLength must be a whole number of bytes.');
+}
+
+function wrongLength(declared: number, actual: string): S3Error {
+  return new S3Error('IncompleteBody', `ContentLength is ${declared}, but the body has ${actual} bytes.`);
+}
+
+/** Fails instead of ending unless the stream has exactly that many bytes. */
+export async function* withLength(
+  stream: AsyncIterable<Uint8Array>,
+  declared: number,
+): AsyncGenerator<Uint8Array> {
+  let lengthBytes = 0;
+  for await (const piece of stream) {
+    lengthBytes += piece.length;
+    if (lengthBytes > declared) throw wrongLength(declared, 'more');
+    yield piece;
+  }
+  if (lengthBytes < declared) throw wrongLength(declared, String(lengthBytes));
+}
+
+/** At most one of its streams is open. */
+export class ReopenedStream {
+  readonly #open: () => AnyStream | undefined;
+  readonly #endings: Endings;
+  #current: CallerStream | undefined;
+
+  constructor(open: () => AnyStream, endings: Endings) {
+    this.#open = open;
+    this.#endings = endings;
+  }
+
+  open(): CallerStream {
+    this.release();
+    let stream: AnyStream | undefined;
+    try {
+      stream = this.#open();
+    } catch (error) {
+      throw readErrorOf(error);
+    }
+    return (this.#current = new CallerStream(stream ?? {}, this.#endings));
+  }
+
+  release(): void {
+    this.#current?.release();
+  }
 }
 
 export class CallerStream implements AsyncIterableIterator<Uint8Array> {

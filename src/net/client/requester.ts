@@ -27,7 +27,7 @@ export interface StoreOptions extends RetryOptions {
   readonly trace?: () => { readonly traceparent?: string; readonly tracestate?: string };
   /** Verifies downloads while they are read. Default: true. */
   readonly verify?: boolean;
-  /** How much of a stream without `ContentLength` is buffered. Default: 8 MiB. At least 5 MiB. */
+  /** How much of a stream is buffered. Default: 8 MiB. At least 5 MiB. */
   readonly partSizeBytes?: number;
 }
 
@@ -37,8 +37,10 @@ export interface MethodOptions {
   readonly requestId?: string;
   /** Cancels the call, and then the body of its reply until that has ended. */
   readonly signal?: AbortSignal;
-  /** @internal Asked before a stream becomes a multipart upload. Otherwise it goes through a file. */
+  /** @internal Asked before a stream becomes a multipart upload. Otherwise it is one request. */
   readonly allowsParts?: () => Promise<boolean>;
+  /** @internal Sends a stream with `ContentLength` as it is read. The caller repeats the call itself. */
+  readonly streamsOnce?: boolean;
 }
 
 export interface Request {

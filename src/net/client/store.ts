@@ -6,7 +6,7 @@
 //   const { Body } = await store.getObject({ Bucket: 'photos', Key: 'cat' });
 //
 // requester.ts retries requests, resuming-body.ts verifies and resumes downloads, and stream-upload.ts sends
-// streams of unknown length.
+// streams that can be read only once.
 //
 // Invariants:
 //   S1. Every failure is an S3Error. A request has at most `attempts` attempts, if that is given.
@@ -15,6 +15,7 @@
 //   S3. Every input reaches the node as the caller wrote it, or is refused (checked-input.ts).
 
 import { setMaxListeners } from 'node:events';
+import { isUint8Array } from 'node:util/types';
 import { MIB, PART_BYTES_MIN } from '../../base/core/limits.ts';
 import {
   operationNames,
@@ -26,7 +27,7 @@ import {
   type TakesBody,
 } from '../../contracts/operations.ts';
 import { validationError } from '../../contracts/s3-errors.ts';
-import { CallerStream, contentOf, sourceOf, type BodyInput } from './body-source.ts';
+import { CallerStream, contentOf, sourceOf, type BodyInput, type Content } from './body-source.ts';
 import type { Endings } from './call-errors.ts';
 import { requireSendable, requireUsableOptions } from './checked-input.ts';
 import type { Client } from './client.ts';
@@ -133,11 +134,11 @@ class StoreCaller {
       if (operation.returnsBody) return await this.#download(request, endings);
       return outputOf(await (content ? this.#upload(request, content) : this.#requester.send(request)));
     } finally {
-      if (content instanceof CallerStream) content.release();
+      if (!isUint8Array(content)) content?.release();
     }
   }
 
-  #upload(request: Request, content: Uint8Array | CallerStream): Promise<Answer> {
+  #upload(request: Request, content: Content): Promise<Answer> {
     const { name, parameters, options } = request;
     // The ETag is then made of that checksum. `run` has made this copy of the input.
     if (parameters['SkipMD5'] === true && !namesChecksum(parameters))
@@ -145,7 +146,7 @@ class StoreCaller {
     const declared = parameters['ContentLength'] ?? undefined;
     const { idempotencyKey: key = '' } = options;
     const isKeyed = key !== '' && key !== 'auto';
-    if (content instanceof CallerStream && declared === undefined) {
+    if (content instanceof CallerStream && options.streamsOnce !== true) {
       const send = (one: Request): Promise<Answer> => this.#requester.send(one);
       return uploadStream({ request, stream: content, partSizeBytes: this.#partSizeBytes, isKeyed, send });
     }

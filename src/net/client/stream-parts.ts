@@ -1,4 +1,4 @@
-// Cuts a stream of unknown length into parts, or copies it to a temporary file to learn its length.
+// Cuts a stream into parts, or copies it to a temporary file to learn its length.
 
 import { mkdtemp, open, rm, type FileHandle } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -47,7 +47,15 @@ export async function* partsOf(source: AsyncIterable<Uint8Array>, firstBytes: nu
   return buffer.subarray(0, filled);
 }
 
-export interface SpooledStream {
+/** Joins the parts to a stream again, whose reader may keep each piece. */
+export async function* copiesOf(first: Uint8Array, rest: Parts): AsyncGenerator<Uint8Array> {
+  for (let part: Part = { value: first }; ; part = await rest.next()) {
+    yield Buffer.from(part.value);
+    if (part.done === true) return;
+  }
+}
+
+interface SpooledStream {
   readonly file: FileHandle;
   readonly lengthBytes: number;
 }
@@ -74,10 +82,14 @@ export async function spool(first: Uint8Array, rest: Parts, limitBytes: number):
   }
 }
 
-/** Reads the file from its start. Unlike a read stream, it leaves the handle open if the reader stops. */
-export async function* bytesOf({ file, lengthBytes }: SpooledStream): AsyncGenerator<Uint8Array> {
-  for (let position = 0; position < lengthBytes;) {
-    const { buffer, bytesRead } = await file.read({ buffer: Buffer.allocUnsafe(MIB), position });
+/**
+ * Reads the file from its start to its end, also if that is not at `expectedBytes`. Unlike a read stream, it
+ * leaves the handle open if the reader stops.
+ */
+export async function* bytesOf(file: FileHandle, expectedBytes: number): AsyncGenerator<Uint8Array> {
+  for (let position = 0; ;) {
+    const pieceBytes = Math.min(MIB, Math.max(KIB, expectedBytes - position));
+    const { buffer, bytesRead } = await file.read({ buffer: Buffer.allocUnsafe(pieceBytes), position });
     if (bytesRead === 0) return;
     position += bytesRead;
     yield buffer.subarray(0, bytesRead);

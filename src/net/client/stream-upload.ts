@@ -1,7 +1,9 @@
-// Uploads a stream of unknown length so that the request means what it does with any other body.
+// Uploads a stream that can be read only once, so that the request means what it does with any other body,
+// and survives the failure of a node.
 //
 // A stream that ends within one part is a single request. A longer one becomes a multipart upload. If that
 // cannot express the request, the stream is copied to a temporary file, and is a single request again.
+// A stream with `ContentLength` needs no such file, and is then sent in one attempt as it is read.
 //
 // Invariants:
 //   U1. An object is stored only if its stream has ended without an error.
@@ -17,10 +19,10 @@ import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { isS3Error, S3Error, validationError } from '../../contracts/s3-errors.ts';
 import type { AnyShape } from '../../contracts/shape.ts';
 import { withCrc32c } from '../bus/body/body-checksum.ts';
-import { sourceOf } from './body-source.ts';
+import { sourceOf, statedLengthOf, withLength } from './body-source.ts';
 import { withRemark } from './call-errors.ts';
 import type { Answer, Request } from './requester.ts';
-import { bytesOf, partsOf, spool, type Part, type Parts } from './stream-parts.ts';
+import { bytesOf, copiesOf, partsOf, spool, type Part, type Parts } from './stream-parts.ts';
 import { mergedWarnings, type Warnings } from './warnings.ts';
 
 type Members = Readonly<Record<string, unknown>>;
@@ -51,22 +53,45 @@ const MD5_PATTERN = /^[A-Za-z0-9+/]{22}==$/;
 const ABORT_ATTEMPTS = 2;
 
 export async function uploadStream(upload: StreamUpload): Promise<Answer> {
-  const { request, send } = upload;
-  const given = givenMembersOf(request);
-  const parts = partsOf(upload.stream, upload.partSizeBytes);
+  const { ContentLength: declared, ...given } = givenMembersOf(upload.request);
+  const lengthBytes = declared === undefined ? undefined : statedLengthOf(declared);
+  // A repetition may have another kind of body, and the node compares the parameters.
+  const request = { ...upload.request, parameters: given };
+  const send = (content: Uint8Array | AsyncIterable<Uint8Array>): Promise<Answer> =>
+    upload.send({ ...request, source: sourceOf(content, lengthBytes) });
+  // The node refuses this length before it asks for the body.
+  if ((lengthBytes ?? 0) > limitOf(request)) return send(upload.stream);
+  const stream = lengthBytes === undefined ? upload.stream : withLength(upload.stream, lengthBytes);
+  const parts = partsOf(stream, upload.partSizeBytes);
   const first = await parts.next();
-  if (first.done === true) return send({ ...request, source: sourceOf(first.value, undefined) });
-  const algorithm = request.name === 'PutObject' ? algorithmForParts(given) : undefined;
-  if (algorithm !== undefined && (await request.options.allowsParts?.()) !== false) {
-    const inParts = new UploadInParts(upload, given, algorithm);
-    try {
-      return await inParts.run(first.value, parts);
-    } catch (error) {
-      // Anonymous callers may not upload in parts, nor may those without `kms:Decrypt` for the object's key.
-      if (inParts.hasStoredPart || s3ErrorOf(error).code !== 'AccessDenied') throw error;
-    }
-  }
-  return uploadThroughFile(upload, first.value, parts);
+  if (first.done === true) return send(first.value);
+  const answer = await uploadInParts(upload, given, first.value, parts);
+  if (answer !== undefined) return answer;
+  return lengthBytes === undefined
+    ? uploadThroughFile({ ...upload, request }, first.value, parts)
+    : send(copiesOf(first.value, parts));
+}
+
+/** Undefined if the stream must be one request. No further part has then been read. */
+async function uploadInParts(
+  upload: StreamUpload,
+  given: Members,
+  first: Uint8Array,
+  rest: Parts,
+): Promise<Answer | undefined> {
+  const { name, options } = upload.request;
+  const algorithm = name === 'PutObject' ? algorithmForParts(given) : undefined;
+  if (algorithm === undefined || (await options.allowsParts?.()) === false) return undefined;
+  const inParts = new UploadInParts(upload, given, algorithm);
+  return inParts.run(first, rest).catch((error: unknown) => {
+    // Anonymous callers may not upload in parts, nor may those without `kms:Decrypt` for the object's key.
+    if (inParts.hasStoredPart || s3ErrorOf(error).code !== 'AccessDenied') throw error;
+    return undefined;
+  });
+}
+
+function limitOf({ name }: Request): number {
+  return name === 'PutObject' ? PUT_BYTES_MAX : PART_BYTES_MAX;
 }
 
 /** No request of an upload in parts has all members, so the node could not refuse an unknown one. */
@@ -95,15 +120,17 @@ async function uploadThroughFile(
   first: Uint8Array,
   rest: Parts,
 ): Promise<Answer> {
-  const limitBytes = request.name === 'PutObject' ? PUT_BYTES_MAX : PART_BYTES_MAX;
-  const spooled = await spool(first, rest, limitBytes).catch((error: unknown) => {
+  const spooled = await spool(first, rest, limitOf(request)).catch((error: unknown) => {
     if (isS3Error(error)) throw error;
     const problem = `This upload needs a temporary file in ${tmpdir()}, which failed: ${messageOf(error)}`;
     throw new S3Error('ReadError', `${problem}. Set TMPDIR, or give ContentLength.`, {}, error);
   });
   try {
     const { lengthBytes } = spooled;
-    const source = { repeatable: true, open: () => withCrc32c({ lengthBytes, bytes: bytesOf(spooled) }) };
+    const source = {
+      repeatable: true,
+      open: () => withCrc32c({ lengthBytes, bytes: bytesOf(spooled.file, lengthBytes) }),
+    };
     return await send({ ...request, source });
   } finally {
     await spooled.file.close();
@@ -162,7 +189,8 @@ class UploadInParts {
           fields: { ...fields, Condition: 'If-None-Match' },
         });
       // The completion decides in all other cases, such as that of a caller who may not read the object.
-      if (code === 'PreconditionFailed' || code === 'RequestCanceled' || status >= 500) throw error;
+      if (['PreconditionFailed', 'RequestCanceled', 'ValidationError'].includes(code) || status >= 500)
+        throw error;
     });
   }
 

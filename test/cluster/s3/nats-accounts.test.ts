@@ -56,7 +56,7 @@ test(
       await pause();
       yield data.subarray(MIB);
     }
-    await store.putObject({ Bucket, Key: 'slow', Body: slowly(), ContentLength: data.length });
+    await store.putObject({ Bucket, Key: 'slow', Body: slowly, ContentLength: data.length });
     const pieces: Buffer[] = [];
     for await (const piece of (await store.getObject({ Bucket, Key: 'slow' })).Body)
       if (pieces.push(Buffer.from(piece)) === 1) await pause();

@@ -8,8 +8,8 @@
 //   close()      gives up the body of a download
 //   stalled()    resolves when the client has read all of a source that then stalls
 //
-// A body is `{ file, kind, then }`. Its kind is `bytes`, `file` or `stream`, which cannot seek and has no
-// known length. After the file's content, a stream may `fail` or `stall`.
+// A body is `{ file, kind, then }`. Its kind is `bytes`, `file`, which can be read again, or `stream`, which
+// cannot, and has no known length. After the file's content, a stream may `fail` or `stall`.
 
 import { describe } from '@jest/globals';
 import { canBuildGoPrograms } from '../../../scripts/test/go-program.ts';

@@ -38,6 +38,20 @@ export function describeFailures(bench) {
     expect(await bench.get(object)).toEqual(readOf(CONTENTS[size]));
   });
 
+  test.each([
+    ['medium', 'stream'],
+    ['large', 'stream'],
+    ['large', 'file'],
+  ])('that cuts a %s %s of a stated length stores the object once', async (size, kind) => {
+    const [object, bytes] = [bench.newObject('versioned'), CONTENTS[size]];
+    const cut = bench.link.cut(carries(bytes, 300_000));
+    const { error } = await bench.put({ ...object, ContentLength: bytes.length }, bench.body(size, kind));
+    expect(error).toBeUndefined();
+    await cut;
+    expect(await bench.countsOf(object)).toEqual({ versions: 1, uploads: 0 });
+    expect(await bench.get(object)).toEqual(readOf(bytes));
+  });
+
   test('of the node interrupts no download and no upload in parts', async () => {
     const [stored, written] = [await bench.stored(large), bench.newObject('versioned')];
     const download = await bench.open(stored);
@@ -45,7 +59,7 @@ export function describeFailures(bench) {
     const held = bench.link.hold(
       (message) => message.isFromClient && carries(large, PART_BYTES + 100)(message),
     );
-    const upload = bench.put(written, bench.body('large', 'stream'));
+    const upload = bench.put({ ...written, ContentLength: large.length }, bench.body('large', 'stream'));
     await Promise.race([held, upload]);
     await bench.cluster.powerOff(1);
     bench.link.release();

@@ -70,7 +70,7 @@ class Call {
 
   #bodyOf({ file, kind, then }) {
     if (kind === 'bytes') return { Body: readFileSync(file) };
-    if (kind === 'file') return { Body: createReadStream(file), ContentLength: statSync(file).size };
+    if (kind === 'file') return { Body: () => createReadStream(file), ContentLength: statSync(file).size };
     return { Body: this.#stream(file, then) };
   }
 

@@ -55,6 +55,8 @@ const OPTIONS = {
   'a true condition': () => ({ IfMatch: `"${md5(OTHER)}"` }),
   'a false IfMatch': () => ({ IfMatch: '"0"', fails: 'PreconditionFailed' }),
   'a false IfNoneMatch': () => ({ IfNoneMatch: '*', fails: 'PreconditionFailed' }),
+  'an empty IfMatch': () => ({ IfMatch: '', fails: 'ValidationError' }),
+  'an empty IfNoneMatch': () => ({ IfNoneMatch: '', fails: 'ValidationError' }),
   'another owner': () => ({ ExpectedBucketOwner: '999999999999', fails: 'AccessDenied' }),
   'the right length': (bytes) => ({ ContentLength: bytes.length }),
   'a greater length': (bytes) => ({ ContentLength: bytes.length + 1, fails: 'IncompleteBody' }),
@@ -206,6 +208,27 @@ export function describeUploads(bench) {
       expect(error).toMatchObject({ code: 'PreconditionFailed', outcomeUnknown: false });
     },
   );
+
+  test.each([
+    ['metadata', { Metadata: { a: 'v'.repeat(1_100_000) } }, {}],
+    ['an idempotency key', {}, { idempotencyKey: 'i'.repeat(2_000_000) }],
+  ])('with %s larger than a message is the mistake of its caller', async (_, more, options) => {
+    for (const [size, kind] of BODIES.slice(0, 3)) {
+      const { error } = await bench.put({ ...bench.newObject(), ...more }, bench.body(size, kind), options);
+      expect(error).toMatchObject({ code: 'ValidationError', outcomeUnknown: false });
+    }
+  });
+
+  test('of a long stream with its length and a checksum that parts cannot have stores it', async () => {
+    const [object, { large }] = [bench.newObject(), CONTENTS];
+    const input = { ...object, ChecksumAlgorithm: 'SHA256' };
+    const body = bench.body('large', 'stream');
+    for (const ContentLength of [large.length - 1, large.length + 1])
+      expect((await bench.put({ ...input, ContentLength }, body)).error.code).toBe('IncompleteBody');
+    expect(await bench.countsOf(object)).toEqual({ versions: 0, uploads: 0 });
+    expect((await bench.put({ ...input, ContentLength: large.length }, body)).error).toBeUndefined();
+    expect(await bench.get(object)).toEqual(readOf(large));
+  });
 
   test.each(['small', 'large'])('of a %s stream that fails stores nothing, and says why', async (size) => {
     const object = bench.newObject();

@@ -24,8 +24,9 @@ export class Progress {
     this.#totalBytes = totalBytes;
   }
 
-  /** Passes bytes through and counts them. */
+  /** Passes bytes through and counts them, from zero for each attempt. */
   async *count(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    this.#doneBytes = 0;
     try {
       for await (const piece of source) {
         yield piece;

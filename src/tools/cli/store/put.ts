@@ -6,6 +6,7 @@ import { basename, join, relative, sep } from 'node:path';
 import { OBJECT_KEY_BYTES_MAX } from '../../../base/core/limits.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
 import { counted } from '../../../base/core/amounts.ts';
+import { bytesOf } from '../../../net/client/stream-parts.ts';
 import type { PUT } from '../declarations/objects.ts';
 import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
@@ -44,13 +45,10 @@ async function putFile(session: Session, file: string, { bucket, key }: Location
     await opened.close();
     return printTransfer(session, document, file, show({ bucket, key }));
   }
-  const source = opened.createReadStream();
+  const Body = (): AsyncIterable<Uint8Array> => progress.count(bytesOf(opened, size));
   const { ETag } = await store
-    .putObject(
-      { Bucket: bucket, Key: key, Body: progress.count(source), ContentLength: size },
-      { idempotencyKey: 'auto' },
-    )
-    .finally(() => source.destroy());
+    .putObject({ Bucket: bucket, Key: key, Body, ContentLength: size }, { idempotencyKey: 'auto' })
+    .finally(() => opened.close());
   await printTransfer(session, { ...document, ETag }, file, show({ bucket, key }));
 }
 

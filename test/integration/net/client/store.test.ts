@@ -212,6 +212,8 @@ describe('an input', () => {
     [{ Body: Readable.from(['text']) }, {}, 'a piece has the type String'],
     [{ Body: Readable.from(['text']), ContentLength: 4 }, {}, 'a piece has the type String'],
     [{ Body: ended(), ContentLength: '4' }, {}, 'ContentLength must be a whole number'],
+    [{ Body: ended }, {}, 'ContentLength must be a whole number'],
+    [{ Body: () => undefined, ContentLength: 4 }, {}, 'a stream of bytes'],
     [{ Body: ended(), IfNonMatch: '*' }, {}, 'unknown field IfNonMatch'],
     [{}, { IfNoneMatch: '*' }, 'IfNoneMatch is no option'],
     [{}, { abortSignal: AbortSignal.abort() }, 'is called signal'],

@@ -28,6 +28,9 @@ import type { Target } from './target.ts';
 /** Objects up to this size are sent from memory. */
 export const WHOLE_BYTES_MAX = 1024 * 1024;
 
+/** The client must hold no part in memory, and begin no upload that the journal lacks. */
+const UNBUFFERED = { streamsOnce: true } as const;
+
 const MULTIPART_ETAG = /^[0-9a-f]{32}-(\d{1,5})$/;
 const PLAIN_ETAG = /^[0-9a-f]{32}$/;
 
@@ -93,17 +96,20 @@ async function send(parts: SenderParts, sending: Sending, digests: object): Prom
     const { sizeBytes, dropsLock } = found;
     const stored =
       sizes === undefined
-        ? await target.store.putObject({
-            ContentLength: sizeBytes,
-            ...write.object,
-            ...write.properties,
-            ...write.commit,
-            ...digests,
-            Body:
-              sizeBytes <= WHOLE_BYTES_MAX
-                ? await collect(body.take(sizeBytes), sizeBytes)
-                : body.take(sizeBytes),
-          })
+        ? await target.store.putObject(
+            {
+              ContentLength: sizeBytes,
+              ...write.object,
+              ...write.properties,
+              ...write.commit,
+              ...digests,
+              Body:
+                sizeBytes <= WHOLE_BYTES_MAX
+                  ? await collect(body.take(sizeBytes), sizeBytes)
+                  : body.take(sizeBytes),
+            },
+            UNBUFFERED,
+          )
         : await sendParts(parts.journal, sending, write, sizes);
     const localEtag = stored.ETag.replaceAll('"', '');
     const changesEtag = found.etag !== localEtag;
@@ -145,13 +151,16 @@ async function sendParts(
     const Parts = [];
     for (const [index, ContentLength] of sizes.entries()) {
       const PartNumber = index + 1;
-      const part = await store.uploadPart({
-        ...upload,
-        ...(composite && { ChecksumAlgorithm: composite.algorithm }),
-        PartNumber,
-        ContentLength,
-        Body: body.take(ContentLength),
-      });
+      const part = await store.uploadPart(
+        {
+          ...upload,
+          ...(composite && { ChecksumAlgorithm: composite.algorithm }),
+          PartNumber,
+          ContentLength,
+          Body: body.take(ContentLength),
+        },
+        UNBUFFERED,
+      );
       Parts.push({
         PartNumber,
         ETag: part.ETag,
