@@ -1,7 +1,9 @@
-// Refuses a command line whose selection of a cluster is empty or contradicts itself, before any handler
-// runs, and compares selections. commands/cluster-access.ts applies the order of `predastore help connect`.
+// Refuses a command line whose selection of a cluster is empty, a stray word or a contradiction, before any
+// handler runs, and compares selections. commands/cluster-access.ts applies the order of `predastore help
+// connect`.
 
 import { misuse, type Flags } from './command.ts';
+import { isClusterFile } from './local/config-file.ts';
 
 export interface Selection {
   readonly flags: Flags;
@@ -9,8 +11,17 @@ export interface Selection {
 }
 
 /** option-rules.ts refuses an option with an empty value. */
-export function refuseUnclearSelection({ flags, cluster }: Selection): void {
+export function refuseUnclearSelection({
+  flags,
+  cluster,
+  usage,
+}: Selection & { readonly usage: string }): void {
   if (cluster === '') throw emptySelector('CLUSTER');
+  // For a missing configuration file, the handler says where it has looked.
+  if (cluster !== undefined && !cluster.endsWith('.toml') && !isClusterFile(cluster))
+    throw misuse(
+      `unexpected argument "${cluster}". CLUSTER is a configuration file, or a sample such as 3node. ${usage}`,
+    );
   if (flags['config-dir'] !== undefined && cluster !== undefined)
     throw misuse(`--config-dir and ${cluster} both name a cluster. Keep one of them.`);
 }

@@ -23,6 +23,8 @@ interface ParsedCommand extends Pick<Input<unknown>, 'args' | 'cluster'> {
   readonly flags: Flags;
   /** The options that take one value, and were given different ones. */
   readonly repeated: readonly string[];
+  /** The usage line, for messages. */
+  readonly usage: string;
 }
 
 /** Throws `invalid-config` for a usage error. */
@@ -91,7 +93,7 @@ function argumentsOf(
   called: string,
   found: Found,
   given: readonly string[],
-): Pick<ParsedCommand, 'args' | 'cluster'> {
+): Pick<ParsedCommand, 'args' | 'cluster' | 'usage'> {
   const { args, command } = found;
   const isReplaced = command.insteadOfArgument?.some((name) => given.includes(name)) === true;
   const expected = expectedArguments(found).slice(isReplaced ? 1 : 0);
@@ -106,5 +108,5 @@ function argumentsOf(
     throw misuse(
       `${expected[0] ?? ''} must be ${alternatives(choices)}, not "${first}".${suggest(first, choices)}`,
     );
-  return { args, cluster: args[expected.indexOf('[CLUSTER]')] };
+  return { args, usage, cluster: args[expected.indexOf('[CLUSTER]')] };
 }

@@ -18,7 +18,11 @@ export const LS = {
 export const PUT = {
   args: 'FILE BUCKET[/KEY]',
   summary: 'upload a file (- is standard input) or a directory',
-  options: { ...RECURSIVE, ...DRY_RUN },
+  options: {
+    ...RECURSIVE,
+    '--content-type TYPE': 'the media type, such as text/html; with -r, of every file',
+    ...DRY_RUN,
+  },
   details: `Standard input of more than 16 MiB becomes a multipart upload, which is aborted if the command fails or
 is interrupted. One part is in memory at a time. Parts have 16 MiB for the first 12 GiB, and reach 1 GiB after
 787 GiB. At the end a node reads the parts once, so that the ETag is the MD5 of the input, except with
@@ -26,7 +30,9 @@ SSE-KMS. The input goes through a file in TMPDIR and a single PUT if multipart u
 s3:GetBucketNotification are denied, or if a notification has the event Put without CompleteMultipartUpload.
 
 With -r, the command stores the regular files, and no empty directories. It names each link, special file,
-unreadable entry and name that cannot be a key, and then fails.`,
+unreadable entry and name that cannot be a key, and then fails.
+
+The bytes pass through a NATS server, so an S3 client needs less CPU time for large amounts of data.`,
   shared: STORE,
 } as const;
 

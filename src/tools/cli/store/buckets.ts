@@ -12,9 +12,24 @@ import { withStore, type Session } from './store-command.ts';
 export function addBucket(input: Input<typeof BUCKET_ADD>): Promise<number> {
   const bucket = parseBucket(input.args[0]);
   return withStore(input, async ({ store, output }) => {
+    // In us-east-1, CreateBucket gives the owner of an existing bucket the same reply as for a new one.
+    const Created = await isMissing(store, bucket);
     await store.createBucket({ Bucket: bucket }, { idempotencyKey: 'auto' });
-    await result(output, { Bucket: bucket, Created: true }, `${bucket}: created`);
+    const known = Created === true ? 'created' : 'exists already';
+    const words = Created === undefined ? 'exists now; this key may not ask whether it did before' : known;
+    await result(output, { Bucket: bucket, Created }, `${bucket}: ${words}`);
   });
+}
+
+/** Undefined if the node refuses to say. CreateBucket then reports any problem of the bucket itself. */
+function isMissing(store: Session['store'], bucket: string): Promise<boolean | undefined> {
+  return store.headBucket({ Bucket: bucket }).then(
+    () => false,
+    (error: unknown) => {
+      if (!isS3Error(error) || error.status >= 500) throw error;
+      return error.code === 'NoSuchBucket' || undefined;
+    },
+  );
 }
 
 /** An unfinished fork cannot be listed. DeleteBucket removes its objects, one page in each call. */

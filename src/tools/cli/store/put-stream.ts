@@ -6,6 +6,7 @@ import { messageOf } from '../../../base/core/errors.ts';
 import { exitBySignal } from '../../../base/platform/exit.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
 import { deliveriesOf } from '../../../features/events/event-targets.ts';
+import type { MethodInput } from '../../../net/client/index.ts';
 import { CommandError } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import type { Session } from './store-command.ts';
@@ -13,7 +14,7 @@ import type { Session } from './store-command.ts';
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 type Store = Session['store'];
-type Target = Readonly<Record<'Bucket' | 'Key', string>>;
+type Target = Pick<MethodInput<'PutObject'>, 'Bucket' | 'Key' | 'ContentType'>;
 
 /**
  * During an upload in parts, a signal ends the process only after the abort. Further signals wait too,

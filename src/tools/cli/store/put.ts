@@ -17,13 +17,20 @@ import { Omissions } from './omissions.ts';
 import { doneText, printTransfer } from './outcomes.ts';
 import { Progress } from './progress.ts';
 import { putStream } from './put-stream.ts';
-import { withStore, type Session } from './store-command.ts';
+import { withStore, type Session as StoreSession } from './store-command.ts';
+
+interface Session extends StoreSession {
+  /** What every object gets. */
+  readonly properties: { readonly ContentType?: string };
+}
 
 export function put(input: Input<typeof PUT>): Promise<number> {
   const [file = '', target] = input.args;
   if (input.flags.recursive === true) refuseLeadingSlash(target);
   const location = parseLocation(target, 'target');
-  return withStore(input, async (session) => {
+  const { 'content-type': ContentType } = input.flags;
+  return withStore(input, async (opened) => {
+    const session = { ...opened, properties: ContentType === undefined ? {} : { ContentType } };
     if (session.isDryRun) await requireBucket(session.store, location.bucket);
     if (file === '-') return putStandardInput(session, location);
     if (input.flags.recursive === true)
@@ -47,7 +54,10 @@ async function putFile(session: Session, file: string, { bucket, key }: Location
   }
   const Body = (): AsyncIterable<Uint8Array> => progress.count(bytesOf(opened, size));
   const { ETag } = await store
-    .putObject({ Bucket: bucket, Key: key, Body, ContentLength: size }, { idempotencyKey: 'auto' })
+    .putObject(
+      { Bucket: bucket, Key: key, Body, ContentLength: size, ...session.properties },
+      { idempotencyKey: 'auto' },
+    )
     .finally(() => opened.close());
   await printTransfer(session, { ...document, ETag }, file, show({ bucket, key }));
 }
@@ -115,7 +125,7 @@ async function putStandardInput(session: Session, { bucket, key }: Location): Pr
   const target = { Bucket: bucket, Key: key };
   if (session.isDryRun) return printTransfer(session, target, 'standard input', show({ bucket, key }));
   const source = new Progress(output, basename(key), undefined).count(process.stdin);
-  const stored = await putStream(store, target, source).finally(() => {
+  const stored = await putStream(store, { ...target, ...session.properties }, source).finally(() => {
     if (output.isTerminal) output.draw('');
   });
   await printTransfer(session, { ...target, ...stored }, 'standard input', show({ bucket, key }));

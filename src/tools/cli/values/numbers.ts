@@ -27,10 +27,10 @@ export function decimalIn(name: string, text: string, range: Range): number {
   throw misuse(`${name} must be a number ${rangeText(range)}, such as 2 or 1.5, not "${text}".`);
 }
 
-/** A number of objects or requests. K, M, G, T and P multiply it by powers of 1024. */
+/** A number of objects or requests. K, M, G, T and P multiply it by powers of 1000. */
 export function largeCountIn(name: string, text: string, range: Range): number {
   const [, digits, prefix = ''] = /^(\d+)([KMGTP]?)$/.exec(text.toUpperCase()) ?? [];
-  const count = Number(digits) * 1024 ** powerOf(prefix);
+  const count = Number(digits) * 1000 ** powerOf(prefix);
   if (isWithin(count, range)) return count;
   throw misuse(`${name} must be a whole number ${rangeText(range)}, such as 5000, not "${text}".`);
 }

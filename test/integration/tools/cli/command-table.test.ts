@@ -87,7 +87,7 @@ test.each([
   ['tasks status copies', 'NAME must be repair, scrub, orphans, lifecycle or backups'],
   ['replication site remove edge --region eu', 'does not take --region'],
   ['bucket add photos --size 1G', 'predastore bucket add does not take --size'],
-  ['dev absent', 'there is no cluster "absent"'],
+  ['dev absent', 'unexpected argument "absent"'],
   ['--json status', 'Options follow the command'],
   ['frobnicate', 'there is no command "frobnicate". See predastore help --all.'],
   ['completion tcsh', 'bash, zsh or fish'],

@@ -11,6 +11,7 @@ import { Progress } from '../../../../src/tools/cli/store/progress.ts';
 import { openStore } from '../../../../src/tools/cli/store/store-command.ts';
 import { runCommand } from '../../../../src/tools/cli/run-command.ts';
 import { operationNames } from '../../../../src/contracts/operations.ts';
+import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { BusFixture, inPieces, patternBytes, serve } from '../../../support/bus-fixture.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
@@ -94,6 +95,33 @@ describe('the commands on the store', () => {
       'photos: removed, with 1 object\n',
     );
     expect((await run('ls', [])).out).toBe('');
+  });
+
+  test('do not say that an existing bucket was created', async () => {
+    await fixture.close();
+    fixture = new BusFixture(nats.urls);
+    let head = bench.table.HeadBucket;
+    // As in us-east-1.
+    const create = serve('CreateBucket', async () => ({ result: {} }));
+    await fixture.node(1, { operations: [create, serve('HeadBucket', (call) => head(call))] });
+    const add = async (...args) => (await run('bucket', ['add', ...args])).out;
+    expect(await run('bucket', ['add', 'photos'])).toMatchObject({
+      code: 0,
+      out: 'photos: exists already\n',
+    });
+    expect(JSON.parse(await add('photos', '--json'))).toEqual({ Bucket: 'photos', Created: false });
+    expect(JSON.parse(await add('films', '--json'))).toEqual({ Bucket: 'films', Created: true });
+    head = () => Promise.reject(new S3Error('AccessDenied'));
+    expect(await add('photos')).toMatch(/^photos: exists now/);
+    expect(JSON.parse(await add('photos', '--json'))).toEqual({ Bucket: 'photos' });
+  });
+
+  test('store a content type', async () => {
+    await writeFile(join(folder, 'page'), '<p>');
+    await run('put', ['--content-type', 'text/html', join(folder, 'page'), 'photos/one']);
+    await run('put', ['--content-type', 'text/plain', '-r', folder, 'photos/all']);
+    expect((await run('stat', ['photos/one'])).out).toMatch(/ContentType +text\/html\n/);
+    expect((await run('stat', ['photos/all/page'])).out).toMatch(/ContentType +text\/plain\n/);
   });
 
   test('support versions', async () => {

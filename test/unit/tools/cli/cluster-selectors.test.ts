@@ -1,4 +1,4 @@
-// No command gets an empty or contradicting selection of its cluster.
+// No command gets an empty, stray or contradicting selection of its cluster.
 
 import { expect, jest, test } from '@jest/globals';
 import { COMMANDS } from '../../../../src/tools/cli/command-table.ts';
@@ -24,6 +24,9 @@ test.each(PATHS)('$path refuses an unclear selection', async ({ words, takesClus
       [`--${name}`, ''],
       `--${name} has an empty value`,
     ]),
+    [takesCluster, ['10GB'], /^unexpected argument "10GB"\. .* Usage: predastore /],
+    // A folder of the working directory.
+    [takesCluster && has('config-dir'), ['docs', '--config-dir', '/a'], 'unexpected argument "docs"'],
     [takesCluster, [''], 'CLUSTER is empty'],
     [takesCluster && has('config-dir'), ['3node', '--config-dir', '/a'], 'both name a cluster'],
   ];

@@ -78,7 +78,10 @@ const KINDS = {
     ],
   },
   count: { takes: { 20: 20, 28: 28 }, refuses: [...NOT_NUMBERS, '20.5', '20m', '20d', '9'.repeat(20)] },
-  largeCount: { takes: { 5000: 5_000, '10k': 10_240, '1M': MIB }, refuses: [...NOT_NUMBERS, '2.5', '10GB'] },
+  largeCount: {
+    takes: { 5000: 5_000, '10k': 10_000, '1M': 1_000_000 },
+    refuses: [...NOT_NUMBERS, '2.5', '10GB'],
+  },
   decimal: { takes: { 2: 2, 1.5: 1.5 }, refuses: [...NOT_NUMBERS, '0', '1,5', '2x', '99999'] },
   port: { takes: { 9000: 9_000 }, refuses: [...NOT_NUMBERS, '65536', '90.5', '9k'] },
   node: { takes: { 7: 7 }, refuses: [...NOT_NUMBERS, '0', '65536', '1.0', 'node-1'] },
@@ -91,7 +94,7 @@ const PARSED = 'SIZE MIB PERIOD TIME WHEN UNTIL N NUMBER PORT P K+M FROM TO ID[,
 const TEXTS = `ACCESS_KEY_ID ACCOUNT ADDR AUD BUCKET BUCKET/KEY BUCKET:ITEM BUCKET[/KEY] BUCKET[/PREFIX] CLAIM
 CLUSTER DIGITS DIR DISK FILE FORMAT GLOB GROUP=ROLE HOST[:PORT] HOURS ID ID,ID ID=ADDRESS,... ISSUER KEY KIND
 LEVEL NAME NAME[:ID] NEW_BUCKET PATH PATTERN POSITION PREFIX R ROLE SCOPE SETTING SHELL SNAPSHOT SOURCE STATE SUB
-SUBJECT TEXT TOKEN URL URL[,URL] VALUE iam|URLS`.split(/\s+/);
+SUBJECT TEXT TOKEN TYPE URL URL[,URL] VALUE iam|URLS`.split(/\s+/);
 const NAMES_NODE = /^(node \S+|metadata \S+) ID$| --(node|without)$/;
 
 const SCHEDULE = 'snapshot schedule daily --all';
