@@ -33,6 +33,7 @@ export function buildClientPackage(stage: string, out: string): ClientPackage {
   const bundled = writeBundle(stage, Object.keys(dependencies));
   copyTypes(stage, Object.keys(dependencies));
   cpSync('LICENSE', join(stage, 'LICENSE'));
+  cpSync('src/net/client/README.md', join(stage, 'README.md'));
   const manifest = JSON.parse(readFileSync('package.json', 'utf8')) as Record<string, unknown>;
   const shared = ['version', 'license', 'repository', 'private', 'type', 'engines'];
   writeJson(join(stage, 'package.json'), {

@@ -34,6 +34,7 @@ import type { Client } from './client.ts';
 import { connectClient, type ConnectOptions } from './connect-client.ts';
 import { optionsFrom } from './environment.ts';
 import { asksForRange } from './expected-digest.ts';
+import { listingMethods, type ListingMethods } from './listings.ts';
 import { Requester, type Answer, type MethodOptions, type Request, type StoreOptions } from './requester.ts';
 import { resumingBody, type ReceivedBody } from './resuming-body.ts';
 import { uploadStream } from './stream-upload.ts';
@@ -61,6 +62,7 @@ export type StoreMethods = {
 };
 
 export type Store = StoreMethods &
+  ListingMethods &
   WatchMethods & {
     /** Fails all pending calls, and disconnects if the store opened its own connection. */
     close(): Promise<void>;
@@ -95,7 +97,8 @@ function assemble(caller: StoreCaller, close: () => Promise<void>): Store {
   setMaxListeners(0, closing.signal);
   const watching = watchMethods({ run: caller.run.bind(caller), closed: closing.signal });
   // One entry per operation, as the type says; TypeScript cannot follow the names through a list.
-  return Object.assign(Object.fromEntries(methods) as StoreMethods, watching, {
+  const calls = Object.fromEntries(methods) as StoreMethods;
+  return Object.assign(calls, listingMethods(calls), watching, {
     close: () => {
       closing.abort();
       return close();

@@ -14,6 +14,7 @@ import { WATCH_WAIT_MAX_MS } from '../../contracts/operations/shared.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import { systemRandom } from '../../base/platform/random.ts';
+import { listingMethods } from './listings.ts';
 import { Retry } from './retry.ts';
 
 /** Each poll waits for a random time in this range, so that watchers do not return all at once. */
@@ -108,6 +109,10 @@ class Watcher {
   readonly #run: WatchParts['run'];
   readonly #signal: AbortSignal;
   readonly #onRetry: WatchOptions['onRetry'];
+  readonly #listings = listingMethods({
+    listObjectsV2: (request) => this.#call('ListObjectsV2', request),
+    listObjectVersions: (request) => this.#call('ListObjectVersions', request),
+  });
   /** Until a poll has succeeded, failures are reported like those of any other call. */
   #retriesForever = false;
 
@@ -162,18 +167,13 @@ class Watcher {
   }
 
   async *#objects(scope: RequestOf<'ListObjectsV2'>): AsyncGenerator<ListingPage, void> {
-    for (let request = scope; ;) {
-      const { Position, Contents = [], NextContinuationToken } = await this.#call('ListObjectsV2', request);
+    for await (const { Position, Contents = [] } of this.#listings.listPages(scope))
       yield { Position, entries: Contents.map((entry) => ({ Type: 'put', ...entry })) };
-      if (NextContinuationToken === undefined) return;
-      request = { ...scope, ContinuationToken: NextContinuationToken };
-    }
   }
 
   async *#versions(scope: RequestOf<'ListObjectVersions'>): AsyncGenerator<ListingPage, void> {
-    for (let request = scope; ;) {
-      const page = await this.#call('ListObjectVersions', request);
-      const { Position, Versions = [], DeleteMarkers = [], NextKeyMarker, NextVersionIdMarker = '' } = page;
+    for await (const page of this.#listings.listVersionPages(scope)) {
+      const { Position, Versions = [], DeleteMarkers = [] } = page;
       const entries = [
         ...Versions.map(({ Owner: _owner, ...entry }): ListedEntry => ({ Type: 'put', ...entry })),
         ...DeleteMarkers.map(({ Owner: _owner, ...entry }): ListedEntry => ({
@@ -182,8 +182,6 @@ class Watcher {
         })),
       ];
       yield { Position, entries };
-      if (NextKeyMarker === undefined) return;
-      request = { ...scope, KeyMarker: NextKeyMarker, VersionIdMarker: NextVersionIdMarker };
     }
   }
 

@@ -2,7 +2,7 @@
 // real node with TLS on NATS. npm, Go and pip get their packages from this machine.
 
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
@@ -144,6 +144,29 @@ test(
     expect(output).not.toContain('hasInstallScript');
     expect(exported).toContain('connectStore');
     expect(output).toContain(`read 3000000 12\n${exported}`);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'the examples in the README of the installed package compile, and print what their comments say',
+  async () => {
+    const [, install] = documentedCommands('nats-api.md', 'Install a client', 2);
+    const readme = 'src/net/client/README.md';
+    const blocks = [...readFileSync(readme, 'utf8').matchAll(/^```ts\n(.*?)^```/gms)];
+    const program = blocks.map(([, code]) => code).join('');
+    const printed = [...program.matchAll(/\/\/ prints: (.*)/g)].map(([, line]) => `${line}\n`);
+
+    const output = await asReader(
+      `(npm init --yes && ${install.trim().replaceAll('\n', ' && ')}) >/dev/null
+      cmp node_modules/predastore-client/README.md "$CHECKOUT/${readme}"
+      cp ${writeFile('readme.mts', program)} .
+      node "$CHECKOUT/node_modules/typescript7/bin/tsc" --strict --module nodenext readme.mts
+      node readme.mjs`,
+    );
+
+    expect(printed.length).toBeGreaterThan(5);
+    expect(output).toBe(printed.join(''));
   },
   TIMEOUT_MS,
 );

@@ -5,6 +5,7 @@ import { afterAll, afterEach, beforeAll, describe } from '@jest/globals';
 import { TEST_KEYS } from '../../support/cluster.ts';
 import { Bench } from '../../support/conformance/bench.ts';
 import { describeCancellations } from '../../support/conformance/cancellations.ts';
+import { describeIterators, describeReader, describeValues } from '../../support/conformance/conveniences.ts';
 import { describeCommandDownloads, describeDownloads } from '../../support/conformance/downloads.ts';
 import { describeEachClient } from '../../support/conformance/drivers.ts';
 import { describeFailures } from '../../support/conformance/failures.ts';
@@ -15,7 +16,7 @@ beforeAll(() => bench.start(), 120_000);
 afterEach(() => bench.link?.reset());
 afterAll(() => bench.close(), 60_000);
 
-describeEachClient((startDriver) => {
+describeEachClient((startDriver, language) => {
   function connectWith(variables) {
     beforeAll(async () => {
       bench.driver = await startDriver(variables());
@@ -27,6 +28,9 @@ describeEachClient((startDriver) => {
     connectWith(() => bench.variables);
     describe('a download', () => describeDownloads(bench));
     describe('an upload', () => describeUploads(bench));
+    describe('an iterator', () => describeIterators(bench));
+    describe('a built value', () => describeValues(bench));
+    if (language === 'Go') describe('a reader', () => describeReader(bench));
     describe('a failure', () => describeFailures(bench));
     describe('a cancellation', () => describeCancellations(bench));
   });

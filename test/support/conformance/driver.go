@@ -32,7 +32,8 @@ type command struct {
 	IdempotencyKey string
 	Body           *struct{ File, Kind, Then string }
 	IsCancelled    bool
-	Bytes          int64
+	Bytes, Offset  int64
+	Count, Whence  int
 }
 
 type answer = map[string]any
@@ -112,6 +113,21 @@ func (c *call) run(client *predastore.Client, next command) answer {
 			return answer{"error": describe(err)}
 		}
 		return c.read(0)
+	case "readAt":
+		buffer := make([]byte, next.Bytes)
+		n, err := c.body.(io.ReaderAt).ReadAt(buffer, next.Offset)
+		result := answer{"lengthBytes": n, "md5": fmt.Sprintf("%x", md5.Sum(buffer[:n]))}
+		if err == io.EOF {
+			result["isAtEnd"] = true
+		} else {
+			result["error"] = describe(err)
+		}
+		return result
+	case "seek":
+		position, err := c.body.(io.Seeker).Seek(next.Offset, next.Whence)
+		return answer{"position": position, "error": describe(err)}
+	case "iterate":
+		return iterate(client, next)
 	case "cancel":
 		c.cancel()
 	case "close":
@@ -156,13 +172,58 @@ func (c *call) begin(client *predastore.Client, next command) (answer, error) {
 	if err, failed := results[1].Interface().(error); failed {
 		return nil, err
 	}
+	if reader, ok := results[0].Interface().(*predastore.ObjectReader); ok {
+		c.body = reader
+		return answer{}, nil
+	}
 	output := plain(results[0]).(answer)
 	c.body, _ = output["Body"].(io.ReadCloser)
 	result := answer{"output": output, "warnings": output["Warnings"], "verification": output["Verification"]}
 	for _, name := range []string{"Body", "Header", "Verification", "Warnings"} {
 		delete(output, name)
 	}
+	if tagged, ok := results[0].Interface().(*predastore.GetObjectTaggingOutput); ok {
+		result["tags"] = predastore.TagsOf(tagged.TagSet)
+	}
 	return result, nil
+}
+
+func iterate(client *predastore.Client, next command) answer {
+	method, items := reflect.ValueOf(client).MethodByName(next.Operation), []any{}
+	input := reflect.New(method.Type().In(1).Elem())
+	if err := fill(input.Elem(), next.Input); err != nil {
+		return answer{"error": describe(err)}
+	}
+	for item, failure := range method.Call([]reflect.Value{reflect.ValueOf(context.Background()), input})[0].Seq2() {
+		if err, failed := failure.Interface().(error); failed {
+			return answer{"items": items, "error": describe(err)}
+		}
+		if items = append(items, plain(item)); len(items) == next.Count {
+			break
+		}
+	}
+	return answer{"items": items}
+}
+
+// built returns the result of the client's function that the value names, or nil.
+func built(value map[string]any) any {
+	for name, argument := range value {
+		given := map[string]string{}
+		if !strings.HasPrefix(name, "$") || fillByJSON(reflect.ValueOf(&given).Elem(), argument) != nil {
+			return nil
+		}
+		switch version, hasVersion := given["VersionId"]; {
+		case name == "$tagging":
+			return predastore.Tags(given).Tagging()
+		case name == "$tagSet":
+			return predastore.Tags(given).TagSet()
+		case hasVersion:
+			return predastore.CopySourceVersion(given["Bucket"], given["Key"], version)
+		default:
+			return predastore.CopySource(given["Bucket"], given["Key"])
+		}
+	}
+	return nil
 }
 
 type watcher struct{ *predastore.Client }
@@ -237,6 +298,10 @@ func fill(target reflect.Value, value any) (err error) {
 			err = errors.Join(err, fill(target.Index(index), item))
 		}
 	case map[string]any:
+		if result := built(value); result != nil {
+			target.Set(reflect.ValueOf(result))
+			return nil
+		}
 		if target.Kind() == reflect.Map {
 			return fillByJSON(target, value)
 		}

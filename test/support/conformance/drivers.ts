@@ -8,6 +8,11 @@
 //   close()      gives up the body of a download
 //   stalled()    resolves when the client has read all of a source that then stalls
 //
+// `done` also has `tags`, the map of a `TagSet`. In an input, `{ $tagging }`, `{ $tagSet }` and `{ $copySource }`
+// stand for the result of that function of the client. Go's call `Open` also has `readAt(offset, bytes)` and
+// `seek(offset, whence)`. `iterate(name, input, count)` takes that many items of an iterator, or all, and
+// resolves with `{ items, error }`.
+//
 // A body is `{ file, kind, then }`. Its kind is `bytes`, `file`, which can be read again, or `stream`, which
 // cannot, and has no known length. After the file's content, a stream may `fail` or `stall`.
 
@@ -16,8 +21,8 @@ import { canBuildGoPrograms } from '../../../scripts/test/go-program.ts';
 import { startGoDriver } from './go-driver.ts';
 import { startTypeScriptDriver } from './typescript-driver.ts';
 
-/** Declares the same tests for each client. `declare` receives the function that starts its driver. */
+/** Declares the same tests for each client. `declare` receives the function that starts its driver, and the language. */
 export function describeEachClient(declare) {
-  describe('the TypeScript client', () => declare(startTypeScriptDriver));
-  (canBuildGoPrograms() ? describe : describe.skip)('the Go client', () => declare(startGoDriver));
+  describe('the TypeScript client', () => declare(startTypeScriptDriver, 'TypeScript'));
+  (canBuildGoPrograms() ? describe : describe.skip)('the Go client', () => declare(startGoDriver, 'Go'));
 }

@@ -36,11 +36,14 @@ export async function startGoDriver(variables) {
         done: send({ do: 'call', call, operation, input, ...options }),
         read: (bytes) => send({ do: 'read', call, bytes }),
         readAgain: () => send({ do: 'readAgain', call }),
+        readAt: (offset, bytes) => send({ do: 'readAt', call, offset, bytes }),
+        seek: (offset, whence) => send({ do: 'seek', call, offset, whence }),
         cancel: () => send({ do: 'cancel', call }),
         close: () => send({ do: 'close', call }),
         stalled: () => send({ do: 'stalled', call }),
       };
     },
+    iterate: (operation, input, count) => send({ do: 'iterate', operation, input, count }),
     async close() {
       child.stdin.end();
       await ended;

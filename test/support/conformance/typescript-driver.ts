@@ -2,14 +2,36 @@
 
 import { createHash } from 'node:crypto';
 import { createReadStream, readFileSync, statSync } from 'node:fs';
-import { connectStore, optionsFrom, S3Error } from '../../../src/net/client/index.ts';
+import * as client from '../../../src/net/client/index.ts';
+
+const { connectStore, optionsFrom, S3Error, tagsOf } = client;
+const methodOf = (store, name) => store[name[0].toLowerCase() + name.slice(1)];
 
 export async function startTypeScriptDriver(variables) {
   const store = await connectStore({ ...optionsFrom(variables), partSizeBytes: 5 << 20 });
   return {
     start: (operation, input, options = {}) => new Call(store, operation, input, options),
+    iterate: (name, input, count) =>
+      take(methodOf(store, name === 'Watch' ? 'watchChanges' : name)(input), count),
     close: () => store.close(),
   };
+}
+
+async function take(iterator, count) {
+  const items = [];
+  try {
+    for await (const item of iterator) if (items.push(item) === count) break;
+  } catch (error) {
+    return { items, error: describe(error) };
+  }
+  return { items };
+}
+
+function withBuiltValues(input) {
+  return JSON.parse(JSON.stringify(input), (_, value) => {
+    const [name] = typeof value === 'object' && value !== null ? Object.keys(value) : [];
+    return name?.startsWith('$') ? client[name.slice(1)](value[name]) : value;
+  });
 }
 
 class Call {
@@ -24,12 +46,14 @@ class Call {
 
   constructor(store, operation, input, { body, idempotencyKey, isCancelled }) {
     if (isCancelled) this.cancel();
-    const method = store[operation[0].toLowerCase() + operation.slice(1)];
     const options = { signal: this.#controller.signal, idempotencyKey };
-    this.done = method({ ...(body && this.#bodyOf(body)), ...input }, options).then(
+    const call = async () =>
+      methodOf(store, operation)({ ...(body && this.#bodyOf(body)), ...withBuiltValues(input) }, options);
+    this.done = call().then(
       ({ Body, Warnings, ...output }) => {
         this.#body = Body;
-        return { output, warnings: Warnings, verification: Body?.verification };
+        const tags = output.TagSet && tagsOf(output.TagSet);
+        return { output, tags, warnings: Warnings, verification: Body?.verification };
       },
       (error) => ({ error: describe(error) }),
     );

@@ -65,10 +65,10 @@ func (r *request) problemIn(value reflect.Value) string {
 	if value.Kind() == reflect.Interface {
 		return r.problemIn(value.Elem())
 	}
-	if value.Kind() == reflect.String && value.String() == missingValue {
-		return " is required, but empty"
-	}
 	if value.Kind() == reflect.String && !utf8.ValidString(value.String()) {
+		if reason, isRefused := strings.CutPrefix(value.String(), refusedPrefix); isRefused {
+			return reason
+		}
 		return notText
 	}
 	if value.CanAddr() && layoutOf(reflect.PointerTo(value.Type())).marshalsItself {

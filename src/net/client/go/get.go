@@ -62,11 +62,18 @@ func (c *Client) GetObject(ctx context.Context, input *GetObjectInput) (*GetObje
 		d.cancel()
 		return nil, local("SerializationError", "the ContentRange cannot be read", err)
 	}
-	if d.digest == nil && (len(d.offer.Claims) > 0 || slices.Contains(d.offer.Announced, transferAlgorithm)) {
-		d.verification, d.digest, d.verified = VerifiedByTransfer, newDigest(transferAlgorithm), d.offset
+	if d.digest == nil {
+		d.verifyTransfer()
 	}
 	output.Body, output.Verification = d, d.verification
 	return output, nil
+}
+
+// verifyTransfer compares the bytes of the first reply with the node's checksum, if the node sends one.
+func (d *download) verifyTransfer() {
+	if len(d.offer.Claims) > 0 || slices.Contains(d.offer.Announced, transferAlgorithm) {
+		d.verification, d.digest, d.verified = VerifiedByTransfer, newDigest(transferAlgorithm), d.offset
+	}
 }
 
 // expectationOf returns a digest and the value that a whole object must give it, if the reply has one.
@@ -318,7 +325,7 @@ func (d *download) fetchRest() *Error {
 		output, err = d.fetch(&rest)
 	}
 	if isReplaced(err) || err == nil && output.ContentLength != d.remaining {
-		return local("PreconditionFailed", "the download was interrupted, and the object has been replaced or deleted", nil)
+		return local("PreconditionFailed", "the rest cannot be read, because the object has been replaced or deleted", nil)
 	}
 	return err
 }

@@ -42,6 +42,19 @@ func (c *Client) List(ctx context.Context, input *ListObjectsV2Input) iter.Seq2[
 	}
 }
 
+// ListVersionPages yields the pages of versions and delete markers, ordered by key and newest first.
+func (c *Client) ListVersionPages(ctx context.Context, input *ListObjectVersionsInput) iter.Seq2[*ListObjectVersionsOutput, error] {
+	return func(yield func(*ListObjectVersionsOutput, error) bool) {
+		for next := valueOf(input); ; {
+			page, err := c.ListObjectVersions(ctx, &next)
+			if !yield(page, err) || err != nil || !page.IsTruncated {
+				return
+			}
+			next.KeyMarker, next.VersionIdMarker = page.NextKeyMarker, page.NextVersionIdMarker
+		}
+	}
+}
+
 // Watch yields every change after input.Since, or from now, in order, and a change of the Type
 // "progress" after each poll. Once a poll has succeeded, it retries through any outage. It ends
 // with ErrPositionExpired if it cannot deliver every change.

@@ -3,7 +3,6 @@
 package predastore
 
 import (
-	"cmp"
 	"encoding/json"
 	"strconv"
 	"strings"
@@ -13,14 +12,6 @@ import (
 
 // Ptr returns a pointer to value. An optional field is a pointer if its zero value means something.
 func Ptr[T any](value T) *T { return &value }
-
-// Required returns value, or for "" a text that every call refuses with ValidationError. Go cannot tell
-// an empty string from a field that was not set, so write IfMatch: Required(etag). A lost ETag then fails
-// the call, which would otherwise have no condition. The same holds for a VersionId.
-func Required(value string) string { return cmp.Or(value, missingValue) }
-
-// missingValue is not UTF-8, so no valid input has it.
-const missingValue = "\xffmissing"
 
 // Warnings reports what a caller should know about a request that has succeeded.
 type Warnings struct {

@@ -1,6 +1,7 @@
 // `predastore cp` copies objects on the server, so no object data passes through the client.
 
 import { counted } from '../../../base/core/amounts.ts';
+import { copySource } from '../../../net/client/index.ts';
 import type { CP } from '../declarations/objects.ts';
 import type { Input } from '../input.ts';
 import { folderOf, hasObjects, objectsBelow, requireBucket } from './objects.ts';
@@ -32,8 +33,7 @@ export function cp(input: Input<typeof CP>): Promise<number> {
 
 async function copy(session: Session, source: Location, target: Location): Promise<void> {
   const { store, version } = session;
-  const query = version.VersionId === undefined ? '' : `?versionId=${encodeURIComponent(version.VersionId)}`;
-  const CopySource = `${source.bucket}/${encodeURIComponent(source.key)}${query}`;
+  const CopySource = copySource({ Bucket: source.bucket, Key: source.key, ...version });
   const object = { Bucket: target.bucket, Key: target.key };
   if (!session.isDryRun) await store.copyObject({ ...object, CopySource }, { idempotencyKey: 'auto' });
   await printTransfer(session, { From: show(source), ...object }, show(source), show(target));

@@ -1,56 +1,35 @@
 // Paginates through the objects or versions under a prefix.
 
 import type { Store } from '../../../net/client/index.ts';
-import type { ReplyOf } from '../../../contracts/operations.ts';
+import { listingMethods, type ListedObject } from '../../../net/client/listings.ts';
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
 import type { Location } from './location.ts';
 
-export type ListedObject = NonNullable<ReplyOf<'ListObjectsV2'>['Contents']>[number];
+function scopeOf({ bucket, key }: Location, delimiter?: string): RequestOf<'ListObjectsV2'> {
+  return { Bucket: bucket, Prefix: key, ...(delimiter !== undefined && { Delimiter: delimiter }) };
+}
 
-export async function* pagesOf(
+export function pagesOf(
   store: Store,
-  { bucket, key: prefix }: Location,
+  location: Location,
   delimiter?: string,
 ): AsyncGenerator<ReplyOf<'ListObjectsV2'>> {
-  let token: string | undefined;
-  do {
-    const page = await store.listObjectsV2({
-      Bucket: bucket,
-      Prefix: prefix,
-      ...(delimiter === undefined ? {} : { Delimiter: delimiter }),
-      ...(token === undefined ? {} : { ContinuationToken: token }),
-    });
-    yield page;
-    token = page.NextContinuationToken;
-  } while (token !== undefined);
+  return listingMethods(store).listPages(scopeOf(location, delimiter));
 }
 
 /** Yields the pages of all versions, ordered by key and newest first. */
-export async function* versionPagesOf(
+export function versionPagesOf(
   store: Store,
-  { bucket, key: prefix }: Location,
+  location: Location,
   delimiter?: string,
 ): AsyncGenerator<ReplyOf<'ListObjectVersions'>> {
-  let from: { KeyMarker?: string; VersionIdMarker?: string } | undefined = {};
-  while (from !== undefined) {
-    const page: ReplyOf<'ListObjectVersions'> = await store.listObjectVersions({
-      Bucket: bucket,
-      Prefix: prefix,
-      ...(delimiter === undefined ? {} : { Delimiter: delimiter }),
-      ...from,
-    });
-    yield page;
-    const { NextKeyMarker: KeyMarker, NextVersionIdMarker: VersionIdMarker } = page;
-    from =
-      KeyMarker === undefined
-        ? undefined
-        : { KeyMarker, ...(VersionIdMarker === undefined ? {} : { VersionIdMarker }) };
-  }
+  return listingMethods(store).listVersionPages(scopeOf(location, delimiter));
 }
 
 /** Every object below a prefix, in the order of keys. */
-export async function* objectsBelow(store: Store, location: Location): AsyncGenerator<ListedObject> {
-  for await (const page of pagesOf(store, location)) yield* page.Contents ?? [];
+export function objectsBelow(store: Store, location: Location): AsyncGenerator<ListedObject> {
+  return listingMethods(store).list(scopeOf(location));
 }
 
 export async function hasObjects(store: Store, { bucket, key }: Location): Promise<boolean> {
