@@ -169,6 +169,18 @@ export function mayAllowAnonymous(statement: Statement, action: string): boolean
   return includes(statement, 'actions', { action, resource: '', caller: ANONYMOUS, values: () => undefined });
 }
 
+/** Whether a statement allows the action under some condition, on a resource pattern that `counts`. */
+export function mayAllow(
+  statement: Statement,
+  question: Omit<PolicyRequest, 'resource'>,
+  counts: (resource: TextMatcher) => boolean,
+): boolean {
+  const { effect, resources } = statement;
+  if (effect !== 'Allow' || reachOfPrincipals(statement, question.caller) === 'none') return false;
+  if (!includes(statement, 'actions', { ...question, resource: '' })) return false;
+  return resources.inverted || resources.entries.some(counts);
+}
+
 function reachOfPrincipals({ principals, effect }: Statement, caller: Caller): Reach {
   if (principals === undefined) return 'principal';
   const { federatedArn } = caller;

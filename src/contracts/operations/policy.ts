@@ -1,8 +1,8 @@
-// Declares the operations on bucket policies.
+// Declares the operations on bucket policies, and the one that tells a caller what policies deny it.
 
 import { operation } from '../declaration.ts';
 import { ofBucket, digestOfDocument } from '../members.ts';
-import { text, flag, object } from '../shape.ts';
+import { text, flag, list, object } from '../shape.ts';
 import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS } from './shared.ts';
 
 export const getBucketPolicy = operation('GetBucketPolicy', {
@@ -54,4 +54,27 @@ export const getBucketPolicyStatus = operation('GetBucketPolicyStatus', {
   errors: [...BUCKET_ERRORS, 'NoSuchBucketPolicy'],
   request: ofBucket,
   reply: { PolicyStatus: object({ IsPublic: flag() }).document('PolicyStatus') },
+});
+
+const ACTIONS_MAX = 32;
+const action = text([1, 64], 'An action of a policy, such as `s3:PutObject`.', '^(s3|iam):[A-Za-z]+$');
+
+export const listDeniedActions = operation('ListDeniedActions', {
+  kind: 'read',
+  about:
+    'Reports which of some actions no policy grants to the caller, so that the console does not offer them. An action that it omits may still be refused.',
+  support: { remark: 'an extension for the console: `GET /?denied-actions`' },
+  http: 'GET service?denied-actions',
+  // Rate limits count it as a listing. It needs no permission.
+  action: 's3:ListBucket',
+  errors: ['AccessDenied', 'NoSuchBucket'],
+  replyDocument: 'ListDeniedActionsResult',
+  request: {
+    Actions: list([1, ACTIONS_MAX], action, 'The actions to check.').query('actions'),
+    BucketName: text([1, 255], "Absent: any bucket, judged by the caller's own policies.")
+      .query('bucket')
+      .optional(),
+    Prefix: text(1024, 'With a bucket: the keys that start with this.').query('prefix').optional(),
+  },
+  reply: { Denied: list(ACTIONS_MAX, action, 'In the order of the request.').wrapping('Action') },
 });

@@ -175,6 +175,8 @@ test('every operation is generated or has a test of its own', () => {
     [
       ...[...BUCKET_OPERATIONS, ...admin].map(({ name }) => name),
       ...TESTED_BY_NAME,
+      // test/unit/s3/service/denied-actions.test.ts asks as another tenant, and anonymously.
+      'ListDeniedActions',
       // test/integration/s3/gateway/other-services.test.ts sends them as another tenant.
       ...['TagResource', 'UntagResource'],
       ...SIGN_IN,

@@ -330,7 +330,7 @@ export const NOT_PATHS = {
     TagResource UntagResource`,
   'Its reply has no key, body or tag of an object.': `
     ListBuckets ListBucketUsage ListParts ListSnapshots ListSnapshotSchedules OptionsObject
-    ListSignInProviders StartSignIn FinishSignIn`,
+    ListDeniedActions ListSignInProviders StartSignIn FinishSignIn`,
   'Logs name the keys of requests. As on AWS, the permission to configure them includes that.':
     'PutBucketLogging',
 };

@@ -92,6 +92,7 @@ var operationList = []operation{
 	{"ListBucketUsage", reads, reflect.TypeFor[ListBucketUsageInput]()},
 	{"ListBucketWebhooks", reads, reflect.TypeFor[ListBucketWebhooksInput]()},
 	{"ListBuckets", reads, reflect.TypeFor[ListBucketsInput]()},
+	{"ListDeniedActions", reads, reflect.TypeFor[ListDeniedActionsInput]()},
 	{"ListGroupsForUser", reads, reflect.TypeFor[ListGroupsForUserInput]()},
 	{"ListInstanceProfilesForRole", reads, reflect.TypeFor[ListInstanceProfilesForRoleInput]()},
 	{"ListMultipartUploads", reads, reflect.TypeFor[ListMultipartUploadsInput]()},
@@ -578,6 +579,12 @@ func (c *Client) ListBucketWebhooks(ctx context.Context, input *ListBucketWebhoo
 // ListBuckets lists the buckets of the calling account.
 func (c *Client) ListBuckets(ctx context.Context, input *ListBucketsInput) (*ListBucketsOutput, error) {
 	return call[ListBucketsOutput](ctx, c, request{operation: "ListBuckets", input: input})
+}
+
+// ListDeniedActions reports which of some actions no policy grants to the caller, so that the
+// console does not offer them. An action that it omits may still be refused.
+func (c *Client) ListDeniedActions(ctx context.Context, input *ListDeniedActionsInput) (*ListDeniedActionsOutput, error) {
+	return call[ListDeniedActionsOutput](ctx, c, request{operation: "ListDeniedActions", input: input})
 }
 
 // ListGroupsForUser returns an empty list, because there are no groups.

@@ -2513,6 +2513,22 @@ type ListBucketsOutput struct {
 	ContinuationToken string
 }
 
+// ListDeniedActionsInput is the input of ListDeniedActions.
+type ListDeniedActionsInput struct {
+	// The actions to check.
+	Actions []string
+	// Absent: any bucket, judged by the caller's own policies.
+	BucketName string `json:",omitzero"`
+	// With a bucket: the keys that start with this.
+	Prefix string `json:",omitzero"`
+}
+
+// ListDeniedActionsOutput is the result of ListDeniedActions.
+type ListDeniedActionsOutput struct {
+	// In the order of the request.
+	Denied []string
+}
+
 // ListGroupsForUserInput is the input of ListGroupsForUser.
 type ListGroupsForUserInput struct {
 	// The name of the user. For a key that an operator created, its id.

@@ -8,7 +8,8 @@ import { checkNewPolicyText } from '../../../auth/policy/policy-text.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import { accessOf, authorizeOwnBucket } from '../access/access.ts';
 import { notConfigured, onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
-import type { ServiceParts } from '../handler.ts';
+import { untyped, type ServiceParts } from '../handler.ts';
+import { listDeniedActions } from './denied-actions.ts';
 
 export const policyOperations = (parts: ServiceParts) => ({
   ...onBucket(
@@ -31,6 +32,7 @@ export const policyOperations = (parts: ServiceParts) => ({
       return { PolicyStatus: { IsPublic: accessOf(parts, bucket).policyIsPublic } };
     },
   }),
+  ListDeniedActions: untyped(listDeniedActions(parts)),
 });
 
 function readPolicy({ accounts, userKeys }: ServiceParts, text: string, bucket: string): Policy {

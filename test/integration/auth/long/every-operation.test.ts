@@ -208,6 +208,7 @@ const ROWS: readonly Row[] = [
 const ELSEWHERE: readonly OperationName[] = [
   'ListBucketUsage',
   'ListBucketWebhooks',
+  'ListDeniedActions',
   'DeleteObjects',
   'OptionsObject',
   'ResolveWebsite',
