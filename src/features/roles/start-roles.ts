@@ -1,5 +1,7 @@
 // Connects the admin operations for roles and revocations to the metadata and to the identities of a node.
 
+import { principalArnOf } from '../../auth/credentials.ts';
+import { isFirstKeyOf } from '../../contracts/key-derivation.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { Revocations } from './revocations.ts';
@@ -22,7 +24,7 @@ export function createRoleAdmin(
   return new RoleAdmin({
     roles,
     providers,
-    arnOfKey: (id) => identities.accounts.principalOf(id),
+    arnOfKey: (id) => identities.accounts.principalOf(id) ?? arnOfUserOf(metadata, id),
     // Only Spinifex resolves the ARN of an assumed role. That also finds its roles that have a path.
     isSpinifexRole: async ({ account, name }) => {
       const arn = `arn:aws:sts::${account}:assumed-role/${name}/any`;
@@ -33,6 +35,14 @@ export function createRoleAdmin(
     random,
     logger: logger.child({ part: 'roles' }),
   });
+}
+
+/** The key of an IAM user is no principal. It signs as that user. */
+function arnOfUserOf({ accessKeys }: MetadataPlane, id: string): string | undefined {
+  const key = accessKeys.get(id);
+  const user = key?.derived && accessKeys.get(key.derived.user);
+  if (key === undefined || !isFirstKeyOf(key, user) || user.iam === undefined) return undefined;
+  return principalArnOf(user.account, user.name);
 }
 
 export function startRoles(plan: RolesPlan & { readonly time: TrustedTime }, runtime: Runtime) {

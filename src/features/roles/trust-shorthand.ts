@@ -17,7 +17,7 @@ type Shorthand = NonNullable<RequestOf<'AdminCreateRole'>['trust']>;
 
 export interface ShorthandSources {
   readonly providers: Pick<ProviderTable, 'get'>;
-  /** The ARN of a key of the configuration or of one that was created at run time. */
+  /** The ARN of a key of the configuration, of one that was created at run time, or of a key's IAM user. */
   readonly arnOfKey: (accessKeyId: string) => string | undefined;
 }
 
@@ -33,7 +33,13 @@ export function trustPolicyOf(account: string, trust: Shorthand, sources: Shorth
 function awsStatements(account: string, trust: Shorthand, { arnOfKey }: ShorthandSources): object[] {
   const { keys = [], roles = [], accounts = [], external_id: externalId } = trust;
   const principals = [
-    ...keys.map((id) => arnOfKey(id) ?? refuse(`There is no access key ${id} to trust.`)),
+    ...keys.map(
+      (id) =>
+        arnOfKey(id) ??
+        refuse(
+          `There is no access key ${id} to trust. For a key that a key or a role has created, name its creator.`,
+        ),
+    ),
     ...roles.map((name) => (name.startsWith('arn:') ? name : roleArn({ account, name }))),
     ...accounts.map((id) => `arn:aws:iam::${id}:root`),
   ];
