@@ -14,7 +14,7 @@ import type { AccessKeyRecord } from '../../contracts/records.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
 import { OPERATOR_ACCOUNT } from '../../auth/operator-keys.ts';
-import { isBucketName } from '../../base/core/bucket-name.ts';
+import { bucketNameProblem } from '../../base/core/bucket-name.ts';
 import { keysToReview } from '../../cluster/access-key-changes.ts';
 import type { AdminOrigin } from '../../cluster/key-lineage.ts';
 import type { Logger } from '../../base/platform/log.ts';
@@ -240,10 +240,9 @@ function lacksPolicy(
 }
 
 function requireName(bucket: string): void {
-  if (isBucketName(bucket) && !isSnapshotBucketName(bucket)) return;
-  throw invalidRequest(
-    `${JSON.stringify(bucket)} is not a valid bucket name. Use 3 to 63 lower-case letters, digits, dots and hyphens; patterns and snapshots are not accepted.`,
-  );
+  const problem = isSnapshotBucketName(bucket) ? 'must not be that of a snapshot' : bucketNameProblem(bucket);
+  if (problem !== undefined)
+    throw invalidRequest(`${JSON.stringify(bucket)} is not a valid bucket name. A name ${problem}.`);
 }
 
 function ofOtherAccount(
