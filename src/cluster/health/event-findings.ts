@@ -95,12 +95,21 @@ function hasDropped({ last_drop: at = '', last_drop_reason: reason }: Webhook, n
 function webhookFindingOf(webhook: Webhook, drops: boolean, nowMs: number): Detection | false {
   const { name, backlog, dropped, failure, held, oldest_event: oldest = '' } = webhook;
   const counts = `with ${counted(backlog, 'event')} waiting and ${dropped} dropped`;
+  const isLate = nowMs - isoTimeMs(oldest) > BACKLOG_AGE_MAX_MS;
   if (held === true)
     return finding('webhook-held', [], `Webhook ${name} is held since the recovery, ${counts}.`);
   const text = `Webhook ${name} ${failure === undefined ? 'has fallen behind' : `fails (${failure})`}, ${counts}.`;
   const fails = failure !== undefined;
-  if ((drops && fails) || nowMs - isoTimeMs(oldest) > BACKLOG_AGE_MAX_MS)
-    return finding('webhook-behind', [], text);
+  if ((drops && fails) || isLate) return finding('webhook-behind', [], text);
+  if (drops && webhook.last_drop_reason === 'not-allowed')
+    return {
+      ...finding(
+        'webhook-failing',
+        [],
+        `Webhook ${name} has dropped the events of an account that may no longer use it, and is left ${counts}.`,
+      ),
+      remedy: 'If the account should still use the webhook, allow it again. The receiver is not the cause.',
+    };
   return (drops || fails) && finding('webhook-failing', [], text);
 }
 

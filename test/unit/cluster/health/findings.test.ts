@@ -297,6 +297,15 @@ test.each([
   expect(health.findings.map((one) => one.code).sort()).toEqual(['events-lost', code]);
 });
 
+test('events of an account that was removed from a webhook are not blamed on the receiver', async () => {
+  const events = { lost_events: [{ cause: 'not-allowed', count: 9, last: inDays(0) }] };
+  const { health } = await askNode(scriptedCluster({ ...dropping('not-allowed'), events }));
+  expect(health.findings.find(({ code }) => code === 'webhook-failing')).toMatchObject({
+    message: expect.stringContaining('an account that may no longer use it'),
+    remedy: expect.stringContaining('allow it again'),
+  });
+});
+
 test.each([
   ['a sound cluster', {}],
   ['a disk above its own watermark', disk({ free_bytes: 10, near_full_bytes: 5 })],
