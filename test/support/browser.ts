@@ -103,3 +103,11 @@ export async function expectToFit(page: Page): Promise<void> {
   });
   expect(beyond).toEqual([]);
 }
+
+/** Checks the layout, and that no text has become an element. `CONSOLE_SCREENSHOTS` names a folder for pictures. */
+export async function inspect(page: Page, name: string): Promise<void> {
+  await expectToFit(page);
+  expect(await page.locator('img').count()).toBe(0);
+  const directory = process.env['CONSOLE_SCREENSHOTS'];
+  if (directory !== undefined) await page.screenshot({ path: join(directory, `${name}.png`) });
+}

@@ -9,6 +9,8 @@ export interface App {
   readonly uploads: UploadTray;
   /** Absent: the key does not operate the cluster. */
   readonly cluster: ClusterWatch | undefined;
+  /** The choices of the object browser that last from folder to folder. */
+  readonly browsing: { showsDeleted: boolean };
 }
 
 /** Builds the address of a view: the part of the URL after `#`. */

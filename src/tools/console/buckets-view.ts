@@ -1,16 +1,23 @@
 // The Buckets tab, which lists and creates buckets.
 
 import { addressOf, type App } from './app.ts';
-import { attempt, later, openDialog } from './dialog.ts';
+import { later, openForm } from './dialog.ts';
 import { button, h, type Child } from './dom.ts';
+import { checkbox, field, PLAIN } from './form-parts.ts';
 import { bytesText, countText, dayText } from './format.ts';
 import { publicBadge } from './public-access.ts';
+import { Rights } from './rights.ts';
 import { createBucket, listAllUsage, listBuckets, listUsage, type Bucket, type Usage } from './s3.ts';
 import { isRefusal } from './session.ts';
 
 export function bucketsView(app: App, account: string | undefined): HTMLElement {
   const make = button('New bucket', () => create(app), { class: 'primary' });
-  const title = h('div', { class: 'row' }, h('h1', {}, 'Buckets'), make);
+  const title = h(
+    'div',
+    { class: 'row' },
+    h('h1', {}, 'Buckets'),
+    new Rights(app.session).offer(make, 's3:CreateBucket'),
+  );
   return h('section', {}, title, later(listOf(app, account)));
 }
 
@@ -81,12 +88,12 @@ function restOf(usage: Usage): Child {
 
 /** A key that may not list buckets may still use one. */
 function nameForm(): Child {
-  const field = h('input', { name: 'bucket', required: true, autocomplete: 'off' });
+  const input = h('input', { name: 'bucket', required: true, autocomplete: 'off' });
   const open = (event: Event): void => {
     event.preventDefault();
-    location.hash = addressOf('bucket', field.value.trim(), '');
+    location.hash = addressOf('bucket', input.value.trim(), '');
   };
-  const label = h('label', {}, 'This access key cannot list buckets. Enter a bucket name:', field);
+  const label = h('label', {}, 'This access key cannot list buckets. Enter a bucket name:', input);
   return h('form', { class: 'card naming', submit: open }, label, h('button', { class: 'primary' }, 'Open'));
 }
 
@@ -100,36 +107,19 @@ function accountChoice(accounts: readonly string[], shown: string): Child {
 }
 
 function create({ session }: App): void {
-  const field = h('input', {
+  const errors = 'InvalidBucketName BucketAlreadyExists BucketAlreadyOwnedByYou';
+  const name = h('input', {
+    ...PLAIN,
     required: true,
     minlength: '3',
     maxlength: '63',
-    autocomplete: 'off',
-    spellcheck: 'false',
+    autofocus: true,
+    'data-errors': errors,
   });
-  const lock = h('input', { type: 'checkbox' });
-  const submit = (event: Event): void => {
-    event.preventDefault();
-    attempt(async () => {
-      await createBucket(session, field.value, lock.checked);
-      dialog.close();
-      location.hash = addressOf('bucket', field.value, '');
-    });
-  };
-  const label = h(
-    'label',
-    {},
-    'Name',
-    field,
-    h('small', {}, '3 to 63 lowercase letters, digits, dots and hyphens'),
-  );
-  const form = h(
-    'form',
-    { submit },
-    label,
-    h('label', { class: 'check' }, lock, 'Enable Object Lock'),
-    h('footer', {}, h('button', { class: 'primary' }, 'Create bucket')),
-  );
-  const dialog = openDialog('New bucket', [form], 'small');
-  field.focus();
+  const lock = checkbox('Enable Object Lock');
+  const fields = [field('Name', name, '3 to 63 lowercase letters, digits, dots and hyphens'), lock.content];
+  openForm('New bucket', 'Create bucket', fields, async () => {
+    await createBucket(session, name.value, lock.value());
+    return () => (location.hash = addressOf('bucket', name.value, ''));
+  });
 }

@@ -1,6 +1,7 @@
 // The controls that the forms in dialogs share.
 
 import { h, type Child, type Props } from './dom.ts';
+import { FieldProblem } from './form-problems.ts';
 
 /** A part of a form, and what the user has entered there. */
 export interface Fields<Value> {
@@ -14,8 +15,27 @@ export function field(label: string, control: HTMLElement, hint?: string): HTMLE
   return h('label', {}, label, control, hint === undefined ? undefined : h('small', {}, hint));
 }
 
-export function requiredInput(value = ''): HTMLInputElement {
-  return h('input', { ...PLAIN, required: true, value });
+/** `errors` names the error codes and members of the request that are about this field. */
+export function requiredInput(value = '', errors?: string): HTMLInputElement {
+  return h('input', { ...PLAIN, required: true, value, 'data-errors': errors });
+}
+
+/** A key lasts to the end of the chosen day, in the user's time zone. Undefined: the day was not changed. */
+export function expiryField(clock: { readonly nowMs: number }, stored = ''): Fields<string | undefined> {
+  const before = stored === '' ? '' : localDayOf(new Date(stored));
+  const input = h('input', { type: 'date', max: '9999-01-01', value: before });
+  const value = (): string | undefined => {
+    if (input.value === before) return undefined;
+    if (input.value === '') return '';
+    const end = new Date(`${input.value}T23:59:59`);
+    if (end.getTime() <= clock.nowMs) throw new FieldProblem(input, 'Choose today or a later day.');
+    return end.toISOString();
+  };
+  return { content: field('Expires on', input, 'At the end of that day. Leave empty for no expiry.'), value };
+}
+
+function localDayOf(time: Date): string {
+  return new Date(time.getTime() - time.getTimezoneOffset() * 60_000).toISOString().slice(0, 10);
 }
 
 export function checkbox(label: string, checked = false): Fields<boolean> {

@@ -85,7 +85,13 @@ function actionsOf(session: Session, key: Key, reload: () => void): Child {
 
 async function create(session: Session, reload: () => void): Promise<void> {
   const account = await accountField(session);
-  const alias = h('input', { ...PLAIN, maxlength: '250', pattern: '[\\w\\/\\-]+', autofocus: true });
+  const alias = h('input', {
+    ...PLAIN,
+    maxlength: '250',
+    pattern: '[\\w\\/\\-]+',
+    autofocus: true,
+    'data-errors': 'alias InvalidRequest',
+  });
   const description = h('input', { maxlength: '8192', autocomplete: 'off' });
   const fields = [
     field('Alias', alias, 'optional; letters, digits, /, - and _'),

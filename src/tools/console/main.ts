@@ -5,7 +5,7 @@ import { bucketsView } from './buckets-view.ts';
 import { clusterView } from './cluster/cluster-view.ts';
 import { ClusterWatch } from './cluster/cluster-watch.ts';
 import { tasksView } from './cluster/tasks-view.ts';
-import { note } from './dialog.ts';
+import { ignoreSecondClick, note, showPage } from './dialog.ts';
 import { fill, button, h } from './dom.ts';
 import { clockText, nameText } from './format.ts';
 import { accountsView } from './identities/accounts-view.ts';
@@ -15,8 +15,9 @@ import { providersView } from './identities/providers-view.ts';
 import { rolesView } from './identities/roles-view.ts';
 import { kmsView } from './kms-view.ts';
 import { ObjectsView } from './objects/objects-view.ts';
+import { deniedActions } from './rights.ts';
 import { listBuckets } from './s3.ts';
-import { describeFailure, isRefusal, Session, type Endpoint, type Login } from './session.ts';
+import { describeFailure, isRefusal, Refusal, Session, type Endpoint, type Login } from './session.ts';
 import { settingsView } from './settings/settings-view.ts';
 import { saveLogin, watchLogin } from './sign-in/saved-login.ts';
 import { showSignIn, startSignIn } from './sign-in/sign-in-view.ts';
@@ -29,6 +30,10 @@ const ENDPOINT_FILE = '/-/console/endpoint.json';
 const EXPIRY_CHECK_MS = 1000;
 const EXPIRED = 'Your session has expired. Sign in again.';
 const TENANT_TABS = ['buckets', 'snapshots', 'keys'];
+const TAB_ACTIONS: Readonly<Record<string, string>> = {
+  snapshots: 's3:ListSnapshots',
+  keys: 'iam:ListAccessKeys',
+};
 const OPERATOR_TABS = [
   'cluster',
   ...TENANT_TABS,
@@ -42,18 +47,20 @@ const OPERATOR_TABS = [
 
 async function signIn(login: Login): Promise<void> {
   const answer = await fetch(ENDPOINT_FILE);
+  if (!answer.ok) throw new Error(`The server returned status ${answer.status}.`);
   const endpoint = (await answer.json()) as Endpoint;
   const behindMs = Date.parse(answer.headers.get('date') ?? '') - Date.now();
   const session = new Session(login, endpoint, behindMs || 0);
-  if (session.nowMs >= session.endsMs) throw new Error(EXPIRED);
+  if (session.nowMs >= session.endsMs) throw new Refusal('ExpiredToken', 400, EXPIRED);
   // A key that may not list buckets is still valid.
   await listBuckets(session).catch((error: unknown) => {
     if (!isRefusal(error, 'AccessDenied')) throw error;
   });
   const cluster = await watchOf(session);
+  const tabs = cluster === undefined ? await tenantTabs(session) : OPERATOR_TABS;
   const isSaved = login.endsMs !== undefined;
   const problem = isSaved ? undefined : await saveLogin(session).then(() => undefined, describeFailure);
-  show({ session, uploads: new UploadTray(session), cluster });
+  show({ session, uploads: new UploadTray(session), cluster, browsing: { showsDeleted: false } }, tabs);
   if (problem !== undefined)
     note(`A reload will sign you out, because the browser stores no data for this page. ${problem}`, 'bad');
 }
@@ -68,11 +75,15 @@ async function watchOf(session: Session): Promise<ClusterWatch | undefined> {
   return new ClusterWatch(session);
 }
 
-function show(app: App): void {
+async function tenantTabs(session: Session): Promise<readonly string[]> {
+  const denied = await deniedActions(session, {}, Object.values(TAB_ACTIONS));
+  return TENANT_TABS.filter((name) => !denied.includes(TAB_ACTIONS[name] ?? ''));
+}
+
+function show(app: App, names: readonly string[]): void {
   const { session, uploads, cluster } = app;
   const place = h('main', {});
   const tabs = h('nav', { 'aria-label': 'Sections' });
-  const names = cluster === undefined ? TENANT_TABS : OPERATOR_TABS;
   const links = names.map((name) => h('a', { href: `#${name}` }, titled(name)));
   fill(tabs, links);
   const turn = (): void => {
@@ -108,12 +119,7 @@ function show(app: App): void {
   session.onEnded = () => signOut('Your session has expired or was revoked. Sign in again.');
   const leave = button('Sign out', () => signOut(), { class: 'quiet' });
   const brand = h('strong', { class: 'brand' }, 'Predastore');
-  fill(
-    document.body,
-    h('header', { class: 'top' }, brand, tabs, identityOf(session), leave),
-    place,
-    uploads.element,
-  );
+  showPage(h('header', { class: 'top' }, brand, tabs, identityOf(session), leave), place, uploads.element);
   addEventListener('hashchange', turn);
   cluster?.start();
   turn();
@@ -173,6 +179,7 @@ function keepPage(event: DragEvent): void {
   if (event.dataTransfer?.types.includes('Files') === true) event.preventDefault();
 }
 
+addEventListener('click', ignoreSecondClick, true);
 addEventListener('dragover', keepPage);
 addEventListener('drop', keepPage);
 startSignIn(signIn);

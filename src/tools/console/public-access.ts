@@ -30,7 +30,7 @@ export function exposureOf({ policyStatus, acl, block = xml('Unread') }: AccessD
   return ways.includes(undefined) ? 'unknown' : 'not public';
 }
 
-async function fetchExposure(session: S3Caller, bucket: string): Promise<Exposure> {
+export async function fetchExposure(session: S3Caller, bucket: string): Promise<Exposure> {
   const read = async (subresource: string): Promise<Xml | undefined> => {
     try {
       return parseXml((await session.s3({ method: 'GET', bucket, query: { [subresource]: '' } })).text);
@@ -63,6 +63,16 @@ export function publicBadge(session: S3Caller, bucket: string): HTMLElement {
   });
   observer.observe(place);
   return place;
+}
+
+/** Lets everyone download the objects whose keys begin with the prefix. */
+export function publicReadStatement(bucket: string, prefix: string): object {
+  return {
+    Effect: 'Allow',
+    Principal: '*',
+    Action: 's3:GetObject',
+    Resource: `arn:aws:s3:::${bucket}/${prefix}*`,
+  };
 }
 
 interface Statement {

@@ -2,7 +2,7 @@
 
 import type { ReplyOf } from '../../contracts/operations.ts';
 import type { Usage as Counts } from '../../contracts/usage.ts';
-import type { Session } from './session.ts';
+import { Refusal, type Session } from './session.ts';
 import { elements, parseXml, textIn, xml, xmlText, type Xml } from './xml.ts';
 
 export interface Bucket {
@@ -137,6 +137,15 @@ export async function allPages<Reply extends { readonly next: string }>(
 /** `locks` enables Object Lock, and with it versioning. */
 export async function createBucket(session: Session, bucket: string, locks: boolean): Promise<void> {
   const headers = locks ? { 'x-amz-bucket-object-lock-enabled': 'true' } : {};
+  // In the region us-east-1, S3 reports success for a bucket that the caller has already.
+  const exists = await session.s3({ method: 'HEAD', bucket }).then(
+    () => true,
+    (error: unknown) => {
+      if (error instanceof Refusal && [400, 403, 404].includes(error.status)) return false;
+      throw error;
+    },
+  );
+  if (exists) throw new Refusal('BucketAlreadyOwnedByYou', 409, 'The bucket exists.');
   await session.s3({ method: 'PUT', bucket, headers });
 }
 
@@ -186,6 +195,16 @@ export async function listVersions(session: Session, listing: Listing): Promise<
   };
 }
 
+/** The newest versions of one key, at most a page of them. `isCut`: it may have more. */
+export async function versionsOf(
+  session: Session,
+  { bucket, key }: Place,
+): Promise<{ readonly versions: readonly Entry[]; readonly isCut: boolean }> {
+  const { entries, next } = await listVersions(session, { bucket, prefix: key });
+  const versions = entries.filter((entry) => entry.key === key);
+  return { versions, isCut: next !== undefined && versions.length === entries.length };
+}
+
 function delimiterOf({ delimiter }: Listing): Readonly<Record<string, string>> {
   return delimiter === undefined ? {} : { delimiter };
 }
@@ -225,8 +244,8 @@ export async function deleteObjects(
   bucket: string,
   toDelete: readonly ObjectToDelete[],
   onProgress: (done: number) => void = () => undefined,
-): Promise<readonly string[]> {
-  const problems: string[] = [];
+): Promise<readonly { readonly key: string; readonly reason: string }[]> {
+  const problems: { key: string; reason: string }[] = [];
   for (let at = 0; at < toDelete.length; at += DELETED_AT_ONCE_MAX) {
     onProgress(at);
     const objects = toDelete.slice(at, at + DELETED_AT_ONCE_MAX).map(({ key, version = '' }) => {
@@ -235,7 +254,7 @@ export async function deleteObjects(
     const body = xmlText(xml('Delete', [xml('Quiet', 'true'), ...objects]));
     const root = parseXml((await session.s3({ method: 'POST', bucket, query: { delete: '' }, body })).text);
     for (const error of elements(root, 'Error'))
-      problems.push(`${textIn(error, 'Key')}: ${textIn(error, 'Message')}`);
+      problems.push({ key: textIn(error, 'Key'), reason: textIn(error, 'Message') });
   }
   return problems;
 }
@@ -300,15 +319,22 @@ export async function listParts(session: Session, place: Place, id: string): Pro
 export async function completeUpload(
   session: Session,
   place: Place,
-  id: string,
-  parts: readonly StoredPart[],
+  {
+    id,
+    parts,
+    headers,
+  }: {
+    readonly id: string;
+    readonly parts: readonly StoredPart[];
+    readonly headers: Readonly<Record<string, string>>;
+  },
 ): Promise<void> {
   const list = parts.map(({ number, tag, digest }): Xml => {
     const members = [xml('PartNumber', String(number)), xml('ETag', tag), xml('ChecksumSHA256', digest)];
     return xml('Part', members);
   });
   const body = xmlText(xml('CompleteMultipartUpload', list));
-  await session.s3({ method: 'POST', ...place, query: { uploadId: id }, body, sumsObject: true });
+  await session.s3({ method: 'POST', ...place, query: { uploadId: id }, headers, body, sumsObject: true });
 }
 
 export async function abortUpload(session: Session, place: Place, id: string): Promise<void> {

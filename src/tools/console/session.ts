@@ -88,7 +88,7 @@ const SERVICE_NAME = /^[^.]+\.[^.]+\.svc(\.|$)/;
 function isEndOfSession(error: unknown): boolean {
   if (!(error instanceof Refusal)) return false;
   return (
-    ['ExpiredToken', 'InvalidToken'].includes(error.code) ||
+    ['ExpiredToken', 'InvalidAccessKeyId', 'InvalidToken'].includes(error.code) ||
     error.message.startsWith('The session is not valid')
   );
 }
@@ -102,7 +102,7 @@ export class Session {
   readonly ca: string | undefined;
   /** When the user has to sign in again. */
   readonly endsMs: number;
-  /** Called when the server no longer accepts the session of a role. */
+  /** Called when the server no longer accepts the key, or the session of a role. */
   onEnded: () => void = () => undefined;
   /** How far the clock of this computer is behind that of the store. */
   readonly #behindMs: number;
@@ -158,9 +158,9 @@ export class Session {
   }
 
   /** Returns a presigned link to an object, for other people. */
-  shareLinkTo(bucket: string, key: string, lifeS: number): string {
+  shareLinkTo(bucket: string, key: string, lifeS: number, query: Readonly<Record<string, string>>): string {
     const { origin, host } = this.hasServiceEndpoint ? location : this.endpoint;
-    const request = { method: 'GET', path: pathOf(bucket, key), query: {} };
+    const request = { method: 'GET', path: pathOf(bucket, key), query };
     return origin + presigned(request, { ...this.#signer, host }, lifeS);
   }
 
@@ -186,7 +186,7 @@ export class Session {
     try {
       return await exchange(target, signedHeaders(unsigned, { ...this.#signer, service }), { ...call, body });
     } catch (error) {
-      if (this.role !== undefined && isEndOfSession(error)) this.onEnded();
+      if (isEndOfSession(error)) this.onEnded();
       throw error;
     }
   }
@@ -284,22 +284,39 @@ function refusalIn(status: number, text: string): Refusal {
 }
 
 const PLAIN_WORDS: Readonly<Record<string, string>> = {
-  AccessDenied: 'Access denied: your access key or role does not have the permission.',
   InvalidAccessKeyId: 'There is no such access key.',
   SignatureDoesNotMatch: 'The secret key does not match this access key.',
   RequestTimeTooSkewed: 'The clock of this computer was changed. Reload the page.',
   SlowDown: 'The server is busy. Try again in a moment.',
   ServiceUnavailable: 'The service is temporarily unavailable. Try again in a moment.',
-  BucketNotEmpty: 'The bucket is not empty. Old versions and incomplete uploads count too.',
+  BucketNotEmpty:
+    'The bucket is not empty. Old versions and incomplete uploads count too. Its settings can remove both.',
   BucketAlreadyExists: 'Another account owns a bucket with this name.',
   BucketAlreadyOwnedByYou: 'You already own a bucket with this name.',
-  InvalidBucketName: 'A bucket name has 3 to 63 lowercase letters, digits, dots and hyphens.',
+  InvalidBucketName:
+    'A bucket name has 3 to 63 lowercase letters, digits, dots and hyphens. It begins and ends with a letter or digit, and has no dot next to a dot or hyphen. IP addresses are refused, and so are the beginnings and endings that S3 reserves, such as xn-- and -s3alias.',
 };
+
+const NO_PERMISSION = 'Access denied: your access key or role does not have the permission.';
+/** Other refusals with the code AccessDenied have another cause, such as a lock, and name it. */
+const ABOUT_PERMISSION = /^(Access Denied\.?$|User: |The server returned)/;
+const FOR_COMMAND_LINE = /predastore [a-z]| --[a-z]/;
 
 /** The message that the user sees for a failure. */
 export function describeFailure(error: unknown): string {
-  if (error instanceof Refusal) return PLAIN_WORDS[error.code] ?? error.message;
-  return error instanceof Error ? error.message : String(error);
+  if (!(error instanceof Refusal)) return error instanceof Error ? error.message : String(error);
+  const { code, status, message } = error;
+  if (code === 'AccessDenied' && ABOUT_PERMISSION.test(message)) return NO_PERMISSION;
+  // A fault of the cluster may need the command that its message names.
+  return PLAIN_WORDS[code] ?? (status >= 500 ? message : withoutCommands(message));
+}
+
+/** The store says what is wrong, and then how its command line would correct that. */
+export function withoutCommands(message: string): string {
+  return message
+    .split(/(?<=\.) /)
+    .filter((sentence, index) => index === 0 || !FOR_COMMAND_LINE.test(sentence))
+    .join(' ');
 }
 
 export function isRefusal(error: unknown, ...codes: readonly string[]): boolean {

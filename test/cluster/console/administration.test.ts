@@ -30,6 +30,8 @@ const valueOf = (page, name) => page.getByRole('textbox', { name, exact: true })
 
   const address = (hash = '') => `${cluster.endpoint(1)}/-/console${hash}`;
   const row = (name) => page.getByRole('row', { name });
+  const chooseTenant = () =>
+    page.getByRole('combobox', { name: 'Account', exact: true }).selectOption(TENANT);
   const put = (client, Bucket) => client.send(new PutObjectCommand({ Bucket, Key: 'k', Body: 'x' }));
 
   async function newPage(): Promise<Page> {
@@ -142,13 +144,13 @@ account_id = "000000000000"`;
       await signInAt(tab, address('#bucket/photos/'), TEST_CREDENTIALS);
       await tab.reload();
       const notice = tab.getByText('All uploads are complete');
-      for (const dismiss of [
+      for (const [index, dismiss] of [
         () => tab.clock.fastForward(16_000),
         () => tab.getByRole('link', { name: 'Keys' }).click(),
-      ]) {
+      ].entries()) {
         await tab
           .locator('input[type=file]')
-          .setInputFiles({ name: 'a', mimeType: 'text/plain', buffer: Buffer.from('a') });
+          .setInputFiles({ name: `file-${index}`, mimeType: 'text/plain', buffer: Buffer.from('a') });
         await notice.waitFor();
         await dismiss();
         expect(await notice.waitFor({ state: 'hidden', timeout: 10_000 })).toBeUndefined();
@@ -196,6 +198,7 @@ account_id = "000000000000"`;
       await click(page, 'New key');
       await page.getByLabel('Description').fill(HOSTILE);
       await buckets.fill('photos');
+      await chooseTenant();
       await submit('Create key');
       const key = await shownKey();
       await inspect('credentials');
@@ -226,8 +229,9 @@ account_id = "000000000000"`;
     async () => {
       await open('Roles');
       await click(page, 'New role');
-      await page.getByLabel('Name', { exact: true }).fill('backup');
+      await page.getByRole('textbox', { name: /^Name/ }).fill('backup');
       await page.getByRole('textbox', { name: 'Buckets' }).fill('photos backups');
+      await chooseTenant();
       await page.getByLabel('Access key IDs').fill(TEST_CREDENTIALS.accessKeyId);
       await submit('Create role');
       const warning = row('backup').getByText('names a bucket that does not exist: backups.');
@@ -282,6 +286,7 @@ account_id = "000000000000"`;
         ]);
         await click(page, 'Test');
         await page.getByText(/The test failed: .*500/).waitFor();
+        await submit('Close');
         await click(page, 'Remove');
         await submit('Remove');
         await page.getByText('No webhooks have been added yet.').waitFor();
@@ -298,6 +303,7 @@ account_id = "000000000000"`;
       await open('KMS');
       await click(page, 'New KMS key');
       await page.getByLabel('Alias').fill('payroll');
+      await chooseTenant();
       await page.getByLabel('Description').fill(HOSTILE);
       await submit('Create key');
       const object = { Bucket: 'papers', Key: 'pay' };

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import {
   CreateBucketCommand,
+  DeleteObjectCommand,
   GetObjectCommand,
   HeadObjectCommand,
   PutBucketPolicyCommand,
@@ -149,6 +150,7 @@ account_id = "000000000000"`;
         await fox.click('holiday film.mp4');
         await fox.sees('50.0 MiB, changed');
         await fox.click('Create link');
+        await fox.sees('Anyone with this link');
         const link = await fox.run("return document.querySelector('dialog input[readonly]').value");
         expect(await digestBehind(String(link))).toBe(digest);
         await fox.click('Delete');
@@ -185,6 +187,7 @@ account_id = "000000000000"`;
       expect(parts.sort()).toEqual(['4', '5', '6', '7']);
       const key = { Bucket: 'films', Key: 'holiday film.mp4' };
       expect((await cluster.s3().send(new HeadObjectCommand(key))).ContentLength).toBe(50 * MIB);
+      await cluster.s3().send(new DeleteObjectCommand(key));
     },
     LIMIT_MS,
   );
@@ -324,7 +327,8 @@ account_id = "000000000000"`;
       await page.getByRole('button', { name: 'New key' }).click();
       await page.getByLabel('Description').fill('nightly backup');
       const account = page.getByRole('combobox', { name: 'Account', exact: true });
-      expect(await account.inputValue()).toBe(TEST_CREDENTIALS.accountId);
+      expect(await account.inputValue()).toBe('000000000000');
+      await account.selectOption(TEST_CREDENTIALS.accountId);
       await page.getByLabel('Only these buckets').fill('films');
       await page.getByRole('button', { name: 'Create key' }).click();
       const accessKeyId = await page.getByRole('textbox', { name: 'Access key' }).inputValue();

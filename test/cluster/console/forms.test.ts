@@ -1,6 +1,7 @@
 // The console's setting forms, object actions and snapshots in a real browser, on one node.
 
-import { readFile } from 'node:fs/promises';
+import { readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { S3 } from '@aws-sdk/client-s3';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import type { Browser, Download, Page } from 'playwright-core';
@@ -263,6 +264,56 @@ account_id = "000000000000"`;
       expect(await page.getByRole('button', { name: 'Delete snapshot 1' }).count()).toBe(0);
       await expect(read('album-snap-2-s3alias', HOSTILE)).rejects.toMatchObject({ name: 'NoSuchBucket' });
       await expectToFit(page);
+    },
+    LIMIT_MS,
+  );
+
+  const textOf = async (Bucket, Key) => (await s3.getObject({ Bucket, Key })).Body?.transformToString();
+
+  /** Runs `between` after a snapshot of one object, overwrites that, and makes the dry run of a restore. */
+  async function dryRunOf(Bucket, between = async () => {}): Promise<void> {
+    await s3.createBucket({ Bucket });
+    await s3.putObject({ Bucket, Key: 'k', Body: 'x'.repeat(70_000) });
+    const { Number: snapshot } = await cluster.json('snapshot', 'add', '--bucket', Bucket);
+    await between();
+    await s3.putObject({ Bucket, Key: 'k', Body: 'good' });
+    await open(`#snapshot/${snapshot}`);
+    await click(page, `Restore ${Bucket}`);
+    await click(page, 'Dry run');
+  }
+
+  test(
+    'a restore asks again if the bucket has changed since the dry run',
+    async () => {
+      await dryRunOf('moving');
+      await click(page, 'Restore');
+      await s3.putObject({ Bucket: 'moving', Key: 'arrived', Body: 'x' });
+      await answer('1 object will be put back and 0 deleted', 'Restore');
+      await answer('1 object will be put back and 1 deleted', 'Cancel');
+      await page.getByText('Nothing was restored.').waitFor();
+      expect([await textOf('moving', 'k'), await textOf('moving', 'arrived')]).toEqual(['good', 'x']);
+    },
+    LIMIT_MS,
+  );
+
+  // This is the last test, because it destroys all stored objects.
+  test(
+    'a restore and a fork report an object that the snapshot has lost',
+    async () => {
+      await dryRunOf('damaged', async () => {
+        await cluster.stop(1);
+        await rm(join(cluster.directory, 'node-1', 'segments'), { recursive: true });
+        await cluster.restart(1);
+        await until(async () => (await cluster.predastore('status')).text.includes('Data lost'), LIMIT_MS);
+      });
+      await page.getByText('0 objects put back, 0 deleted, 1 failed').waitFor();
+      expect(await page.getByRole('button', { name: 'Restore', exact: true }).count()).toBe(0);
+      await click(page, 'Close');
+      await click(page, 'Fork damaged');
+      await page.getByLabel('Name of the new bucket').fill('damaged-fork');
+      await click(page, 'Fork');
+      await page.getByText('It lacks 1 object that the snapshot has lost.').waitFor();
+      expect(await textOf('damaged', 'k')).toBe('good');
     },
     LIMIT_MS,
   );

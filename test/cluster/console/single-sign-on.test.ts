@@ -48,9 +48,13 @@ async function confirm(page: Page, action: string): Promise<void> {
     await click(page, 'Sign in');
   }
 
+  const chooseTenant = () =>
+    operator.getByRole('combobox', { name: 'Account', exact: true }).selectOption(TEST_CREDENTIALS.accountId);
+
   async function addProvider(): Promise<void> {
     await click(operator, 'New provider');
     await operator.getByLabel('Issuer').fill(provider.issuer);
+    await chooseTenant();
     await operator.getByText('Certificates and keys').click();
     await operator.getByLabel('CA certificates').fill(provider.ca);
     await operator.getByLabel('Users sign in to the console').check();
@@ -73,9 +77,10 @@ async function confirm(page: Page, action: string): Promise<void> {
 
   async function createRole(name: string): Promise<void> {
     await click(operator, 'New role');
-    await operator.getByLabel('Name', { exact: true }).fill(name);
+    await operator.getByRole('textbox', { name: /^Name/ }).fill(name);
     await operator.getByLabel('Description').fill(HOSTILE);
     await operator.getByRole('textbox', { name: 'Buckets' }).fill('papers');
+    await chooseTenant();
     await operator.getByLabel('Read-only').setChecked(name === 'reader');
     await operator.getByLabel('Who may assume it').selectOption('Users or workloads of a provider');
     await operator.getByLabel('Groups').fill(`${name}s`);

@@ -1,8 +1,8 @@
 // The Cluster tab, which shows the health verdict, findings, capacity, nodes, traffic, and the progress of
 // repair and rebalancing.
 
-import { attempt, note } from '../dialog.ts';
-import { button, h, update, type Child } from '../dom.ts';
+import { actionButton, attempt, note } from '../dialog.ts';
+import { h, update, type Child } from '../dom.ts';
 import { clockText, countText, dayText, nameText, spanText } from '../format.ts';
 import { capacitySummary } from './capacity-view.ts';
 import { redundancyNote, clusterOverviewOf, reencodingText } from './cluster-overview.ts';
@@ -17,8 +17,8 @@ const TONES = { critical: 'bad', warning: 'careful', unknown: 'careful', advice:
 
 /** Redraws only what changed, so that keyboard focus and screen readers are not disturbed. */
 export function clusterView(watch: ClusterWatch): HTMLElement {
-  const lookNow = (): void =>
-    attempt(async () => note(`A repair sweep has ${await watch.startMaintenance('repair')}`));
+  const lookNow = async (): Promise<void> =>
+    note(`A repair sweep has ${await watch.startMaintenance('repair')}`);
   const sentence = h('h1', { 'aria-live': 'polite' }, 'Loading the cluster status …');
   const reason = h('div');
   const outlook = h('section', { class: 'outlook' }, sentence, reason);
@@ -51,7 +51,7 @@ export function clusterView(watch: ClusterWatch): HTMLElement {
   };
   watch.onChange();
   attempt(() => watch.look());
-  const look = button('Start a repair sweep', lookNow);
+  const look = actionButton('Start a repair sweep', lookNow);
   const repairs = h('div', { class: 'row' }, h('h2', {}, 'Repairs and moves'), look);
   const lastHour = h('div', { class: 'row' }, h('h2', {}, 'The last hour'), counted);
   return h(
@@ -95,7 +95,13 @@ function certificateText(nodes: readonly ObservedNode[]): string | undefined {
   return first && `Certificates are valid until ${dayText(first)}`;
 }
 
-function outlookNow({ health, lookedMs }: ClusterWatch): ClusterOverview {
+function outlookNow({ health, lookedMs, isRefused }: ClusterWatch): ClusterOverview {
+  if (isRefused)
+    return {
+      tone: 'careful',
+      sentence: 'Your key may no longer operate the cluster.',
+      reasons: ['Sign in with another key. The data below is out of date.'],
+    };
   if (Date.now() - lookedMs <= STALE_MS) return clusterOverviewOf(health);
   const sentence = `The node has not responded since ${clockText(lookedMs)}.`;
   return {

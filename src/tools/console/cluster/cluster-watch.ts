@@ -5,7 +5,7 @@ import type { Hour } from './last-hour.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import type { Health, ObservedNode } from './cluster-overview.ts';
 import { countText } from '../format.ts';
-import { describeFailure, type Session } from '../session.ts';
+import { describeFailure, isRefusal, type Session } from '../session.ts';
 
 const LOOK_EVERY_MS = 5_000;
 /** A frozen node must not delay the reports of the others. */
@@ -22,6 +22,8 @@ export class ClusterWatch {
   /** Absent: no node has reported it yet. */
   hour: Hour | undefined;
   lookedMs = 0;
+  /** The store has stopped accepting the key as an operator's. */
+  isRefused = false;
   onChange: () => void = () => undefined;
   readonly #session: Session;
   #isStopped = false;
@@ -49,6 +51,7 @@ export class ClusterWatch {
     this.hour = await this.#lookBack();
     [this.nodes, this.health] = await Promise.all([nodes, health]);
     this.lookedMs = Date.now();
+    this.isRefused = false;
     this.onChange();
   }
 
@@ -83,7 +86,10 @@ export class ClusterWatch {
   async #turn(): Promise<void> {
     if (document.hidden || this.#isStopped) return;
     // If the store is unreachable, the last result stays on display with its time.
-    await this.look().catch(() => this.onChange());
+    await this.look().catch((error: unknown) => {
+      this.isRefused = isRefusal(error, 'AccessDenied');
+      this.onChange();
+    });
   }
 
   async #members(): Promise<readonly ObservedNode[]> {

@@ -83,8 +83,7 @@ const JOBS: readonly Job[] = [
 export function tasksView(watch: ClusterWatch): HTMLElement {
   const jobs = JOBS.map((job) => ({ job, status: h('div') }));
   const rows = jobs.map(({ job, status }): readonly Child[] => {
-    const start = actionLink('Start now', () => startJob(watch, job));
-    start.setAttribute('aria-label', `Start now: ${job.name}`);
+    const start = actionLink('Start now', () => startJob(watch, job), `Start now: ${job.name}`);
     return [h('div', {}, job.name, h('small', {}, job.about)), status, start];
   });
   const [updated, lists] = [h('p', { class: 'muted' }, 'Loading …'), h('div')];

@@ -17,8 +17,8 @@ export interface AccountChoice {
 }
 
 /**
- * `bucketOwners` has one entry for each bucket. The default is the account that owns all buckets. If there
- * are several owners or none, it is the user's own account, so that no tenant gets a key by accident.
+ * `bucketOwners` has one entry for each bucket. The user's own account is preselected, so that no tenant
+ * gets a key or a bucket by accident.
  */
 export function accountChoiceOf(
   own: string,
@@ -39,15 +39,12 @@ export function accountChoiceOf(
       label: `${name === '' ? '' : `${name}, `}${account} (${role}${countText(buckets.get(account) ?? 0, 'bucket')})`,
     };
   });
-  const preselected = buckets.size === 1 ? (bucketOwners[0] ?? own) : own;
-  return { options, preselected: accounts.includes(preselected) ? preselected : ANOTHER };
+  return { options, preselected: accounts.includes(own) ? own : ANOTHER };
 }
 
 export interface AccountField extends Fields<string> {
   /** The account of each bucket, by the bucket's name. */
   readonly owners: ReadonlyMap<string, string>;
-  /** Selects the account, unless the user has chosen one. */
-  readonly suggest: (account: string) => void;
 }
 
 export async function accountField(session: Session): Promise<AccountField> {
@@ -82,27 +79,18 @@ export async function accountField(session: Session): Promise<AccountField> {
     input.disabled = select.value !== ANOTHER;
     typed.hidden = input.disabled;
   };
-  let isChosen = false;
-  select.addEventListener('input', () => {
-    isChosen = true;
-    showInput();
-  });
+  select.addEventListener('input', showInput);
   showInput();
   const value = (): string => (select.value === ANOTHER ? input.value : select.value);
-  const suggest = (account: string): void => {
-    if (isChosen || !options.some((option) => option.account === account)) return;
-    select.value = account;
-    showInput();
-  };
   const owners = new Map(existing.map(({ bucket, account }) => [bucket, account]));
-  return { content: [h('label', {}, 'Account', select), typed], value, owners, suggest };
+  return { content: [h('label', {}, 'Account', select), typed], value, owners };
 }
 
-/** Naming a bucket selects the account that owns it. */
-export function bucketsField(
-  { owners, suggest }: AccountField,
-  before: readonly string[] = [],
-): Fields<string[]> {
+export interface BucketsField extends Fields<string[]> {
+  readonly input: HTMLInputElement;
+}
+
+export function bucketsField({ owners }: AccountField, before: readonly string[] = []): BucketsField {
   const names = [...owners.keys()].slice(0, SUGGESTIONS_MAX);
   const suggestions = h(
     'datalist',
@@ -116,12 +104,13 @@ export function bucketsField(
     pattern: '.*[^\\s,].*',
     list: suggestions.id,
     value: before.join(' '),
+    'data-errors': 'buckets BucketAlreadyExists InvalidRequest TooManyBuckets',
   });
   const value = (): string[] => partsOf(input.value, /[\s,]/);
-  input.addEventListener('input', () => suggest(owners.get(value()[0] ?? '') ?? ''));
   return {
     content: [field('Only these buckets', input, 'one name, or several separated by spaces'), suggestions],
     value,
+    input,
   };
 }
 

@@ -5,6 +5,7 @@ import { addressOf, type App } from '../app.ts';
 import { actionLink, ask, note, openForm } from '../dialog.ts';
 import { h, type Child } from '../dom.ts';
 import { field, PLAIN } from '../form-parts.ts';
+import { FieldProblem } from '../form-problems.ts';
 import { countText } from '../format.ts';
 import { listPage } from '../list-page.ts';
 import { listAccounts } from '../s3.ts';
@@ -62,13 +63,22 @@ function accountTable(session: Session, accounts: readonly Account[], reload: ()
 /** Names the given account, or else a new one. */
 function openNaming(session: Session, existing: Account | undefined, reload: () => void): void {
   const rule = { required: true, maxlength: '63', pattern: '[a-z][a-z0-9\\-]*' };
-  const name = h('input', { ...PLAIN, ...rule, value: existing?.name, autofocus: true });
+  const name = h('input', {
+    ...PLAIN,
+    ...rule,
+    value: existing?.name,
+    autofocus: true,
+    'data-errors': 'EntityAlreadyExists InvalidRequest',
+  });
   const fields = field('Name', name, 'a lowercase letter, then lowercase letters, digits and hyphens');
   const [title, action] =
     existing === undefined
       ? ['New account', 'Create account']
       : [`Name of account ${existing.account}`, 'Save name'];
   openForm(title, action, fields, async () => {
+    // The store answers a repeated creation with the account that has the name.
+    if (existing === undefined && (await listAccounts(session)).some((one) => one.name === name.value))
+      throw new FieldProblem(name, 'An account with this name exists.');
     const target = existing && { account: existing.account, rename: true };
     await session.admin('AdminCreateAccount', { name: name.value, ...target });
     return reload;

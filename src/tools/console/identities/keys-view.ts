@@ -2,12 +2,13 @@
 
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { App } from '../app.ts';
-import { ask, attempt, openForm } from '../dialog.ts';
-import { button, h, type Child } from '../dom.ts';
+import { actionLink, ask, openForm } from '../dialog.ts';
+import { h, type Child } from '../dom.ts';
+import { expiryField, type Fields } from '../form-parts.ts';
 import { dayText, indentedJson, scopeText } from '../format.ts';
 import { listKeys } from '../s3.ts';
 import type { Session } from '../session.ts';
-import { noteAccessChange } from './access-notes.ts';
+import { noteAccessChange, reportRevocation, signOutWarning } from './access-notes.ts';
 import { stackedTable } from '../table.ts';
 import { OPERATOR_ACCOUNT } from './account-field.ts';
 import { listPage } from '../list-page.ts';
@@ -45,10 +46,8 @@ async function keyTable(session: Session, reload: () => void): Promise<Child> {
     permissionsOf(key),
     key.expires === '' ? 'never' : dayText(key.expires),
     [
-      key.user === undefined
-        ? button('Change', () => attempt(() => openKey(session, key, reload)), { class: 'link' })
-        : undefined,
-      button('Revoke', () => revoke(session, key, reload), { class: 'link' }),
+      key.user === undefined ? actionLink('Change', () => openKey(session, key, reload)) : undefined,
+      actionLink('Revoke', () => revoke(session, key, reload)),
     ],
   ]);
   return h('div', { class: 'card' }, stackedTable(names, rows));
@@ -68,24 +67,23 @@ function permissionsOf({ user, user_name: userName, limited, scope, is_admin: is
   return limited ? 'as defined by its policy' : 'all permissions of its account';
 }
 
-function revoke(
-  session: Session,
-  { access_key_id: id, name, user_name: userName }: Key,
-  reload: () => void,
-): void {
-  attempt(async () => {
-    const what = userName === undefined ? name || id : `the key ${id} of the user ${userName}`;
-    const text = `Every node refuses ${what}, and the keys that it created, from now on. This cannot be undone.`;
-    if (!(await ask({ title: 'Revoke the key?', text, action: 'Revoke', isHarmful: true }))) return;
-    await session.admin('AdminRevokeKey', { access_key_id: id });
-    noteAccessChange(session, 'The key was revoked.');
-    reload();
-  });
+async function revoke(session: Session, key: Key, reload: () => void): Promise<void> {
+  const { access_key_id: id, name, user_name: userName } = key;
+  const what = userName === undefined ? name || id : `the key ${id} of the user ${userName}`;
+  const text = `Every node refuses ${what} from now on. This cannot be undone. If it has created other keys, you will see which of them end and which keep working.${signOutWarning(session, [id])}`;
+  if (!(await ask({ title: 'Revoke the key?', text, action: 'Revoke', isHarmful: true }))) return;
+  reportRevocation(
+    session,
+    'The key was revoked.',
+    [id],
+    await session.admin('AdminRevokeKey', { access_key_id: id }),
+  );
+  reload();
 }
 
 async function openKey(session: Session, key: Key, reload: () => void): Promise<void> {
   const { access_key_id: id, name, account } = key;
-  const limits = new LimitFields(await currentOf(session, key));
+  const limits = new LimitFields(session, await currentOf(session, key));
   const warning = h('p', { class: 'problem' }, ADMINISTRATOR_WARNING);
   const warn = (): void => {
     warning.hidden = account !== OPERATOR_ACCOUNT || limits.rights.policy !== '';
@@ -93,7 +91,7 @@ async function openKey(session: Session, key: Key, reload: () => void): Promise<
   warn();
   const fields = h('div', { class: 'controls', input: warn }, limits.content, warning);
   openForm(`Change ${name === '' ? id : name}`, 'Save changes', fields, async () => {
-    await session.admin('AdminLimitKey', { access_key_id: id, ...limits.rights, expires: limits.expires });
+    await session.admin('AdminLimitKey', { access_key_id: id, ...limits.rights, ...limits.expiry });
     return () => {
       noteAccessChange(session, 'The key was updated on every node.');
       reload();
@@ -101,43 +99,51 @@ async function openKey(session: Session, key: Key, reload: () => void): Promise<
   });
 }
 
-async function currentOf(session: Session, { access_key_id }: Key): Promise<Key | undefined> {
-  return (await session.admin('AdminListKeys', { access_key_id })).keys[0];
+async function currentOf(session: Session, { access_key_id }: Key): Promise<Key> {
+  const [key] = (await session.admin('AdminListKeys', { access_key_id })).keys;
+  if (key === undefined) throw new Error('This key was revoked meanwhile.');
+  return key;
 }
 
 /** The fields for a key's permissions and expiry. A policy that they cannot express is shown as text. */
 class LimitFields {
   readonly content: Child;
   readonly #rights: () => Rights;
-  readonly #end: HTMLInputElement;
-  readonly #endBefore: string;
+  readonly #end: Fields<string | undefined>;
 
-  constructor({ policy = '', expires = '', scope }: Partial<Key> = {}) {
+  constructor(session: Session, { policy = '', expires, scope }: Key) {
     const known = policy === '' ? { buckets: [], read_only: false } : scope;
-    const names = { autocomplete: 'off', autofocus: true, spellcheck: 'false', placeholder: 'all' };
+    const names = {
+      autocomplete: 'off',
+      autofocus: true,
+      spellcheck: 'false',
+      placeholder: 'all',
+      'data-errors': 'buckets InvalidRequest',
+    };
     const buckets = h('input', { ...names, value: known?.buckets.join(' ') });
     const readOnly = h('input', { type: 'checkbox', checked: known?.read_only });
-    const text = h('textarea', { rows: '12', spellcheck: 'false' }, indentedJson(policy));
-    this.#endBefore = expires;
-    this.#end = h('input', { type: 'date', value: expires.slice(0, 10) });
+    const text = h(
+      'textarea',
+      { rows: '12', spellcheck: 'false', 'data-errors': 'policy InvalidRequest' },
+      indentedJson(policy),
+    );
+    this.#end = expiryField(session, expires);
     this.#rights = () =>
       known === undefined ? { policy: text.value.trim() } : rightsOf(buckets.value, readOnly.checked, policy);
     const simple = [
       h('label', {}, 'Only these buckets', buckets, h('small', {}, 'bucket names, separated by spaces')),
       h('label', { class: 'check' }, readOnly, 'Read-only'),
     ];
-    const end = h('label', {}, 'Expires on', this.#end, h('small', {}, 'Leave empty for no expiry.'));
-    this.content = [known === undefined ? h('label', {}, 'Policy', text) : simple, end];
+    this.content = [known === undefined ? h('label', {}, 'Policy', text) : simple, this.#end.content];
   }
 
   get rights(): Rights {
     return this.#rights();
   }
 
-  get expires(): string {
-    const { value } = this.#end;
-    if (value === this.#endBefore.slice(0, 10)) return this.#endBefore;
-    return value === '' ? '' : new Date(value).toISOString();
+  get expiry(): { readonly expires?: string } {
+    const expires = this.#end.value();
+    return expires === undefined ? {} : { expires };
   }
 }
 

@@ -1,13 +1,12 @@
 // Shows a new access key together with everything else that a client needs: the endpoint, the region and the
 // CA certificate.
 
-import { copyable, openDialog } from '../dialog.ts';
+import { copyable, openResult } from '../dialog.ts';
 import { button, h, type Child } from '../dom.ts';
+import { saveFile } from '../save-file.ts';
 import type { Session } from '../session.ts';
 
 const CA_FILE = 'predastore-ca.pem';
-/** The browser has begun to save the file by then. */
-const LINK_LIFE_MS = 60_000;
 
 interface NewKey {
   readonly access_key_id: string;
@@ -15,10 +14,10 @@ interface NewKey {
 }
 
 export function showCredentials(session: Session, title: string, key: NewKey): void {
-  const dialog = openDialog(title, [contentOf(session, key, () => dialog.close())], 'small');
+  openResult(title, contentOf(session, key));
 }
 
-function contentOf(session: Session, key: NewKey, close: () => void): Child {
+function contentOf(session: Session, key: NewKey): Child {
   const { region, endpoint } = session;
   const ca = endpoint.protocol === 'https:' ? session.ca : undefined;
   // The page cannot see the certificate of another origin, which may be that of a proxy.
@@ -55,16 +54,9 @@ function contentOf(session: Session, key: NewKey, close: () => void): Child {
     h(
       'div',
       { class: 'row' },
-      button('Download credentials', () => saveFile(file, lines.join(''))),
-      ca === undefined ? undefined : button('Download CA certificate', () => saveFile(CA_FILE, ca)),
+      button('Download credentials', () => saveFile(file, lines)),
+      ca === undefined ? undefined : button('Download CA certificate', () => saveFile(CA_FILE, [ca])),
     ),
     h('p', {}, h('small', {}, usage), '\n', h('code', {}, `source ./${file}`)),
-    h('footer', {}, button('Done', close, { class: 'primary' })),
   );
-}
-
-function saveFile(name: string, text: string): void {
-  const href = URL.createObjectURL(new Blob([text], { type: 'application/octet-stream' }));
-  h('a', { href, download: name }).click();
-  setTimeout(() => URL.revokeObjectURL(href), LINK_LIFE_MS);
 }

@@ -4,7 +4,7 @@
 import type { RequestOf } from '../../../contracts/operations.ts';
 import { openForm } from '../dialog.ts';
 import { h } from '../dom.ts';
-import { alternatives, checkbox, field, type Fields } from '../form-parts.ts';
+import { alternatives, checkbox, expiryField, field, type Fields } from '../form-parts.ts';
 import { nameText } from '../format.ts';
 import type { Session } from '../session.ts';
 import { accountField, bucketsField, OPERATOR_ACCOUNT, type AccountField } from './account-field.ts';
@@ -23,26 +23,19 @@ export async function openNewKey(session: Session, reload: () => void): Promise<
     ['All buckets of the account', scopeFields({ content: undefined, value: () => ['*'] })],
     ['Unrestricted', { content: undefined, value: () => ({ policy: '' }) }],
   );
-  const end = h('input', { type: 'date' });
+  const end = expiryField(session);
   const warning = h('p', { class: 'caution', role: 'status', hidden: true });
   const warn = (): void => {
     warning.textContent = warningOf(rights.value(), account);
     warning.hidden = warning.textContent === '';
   };
-  const fields = [
-    field('Description', name),
-    rights.content,
-    account.content,
-    field('Expires on', end, 'Leave empty for no expiry.'),
-    warning,
-  ];
+  const fields = [field('Description', name), rights.content, account.content, end.content, warning];
   openForm('New access key', 'Create key', h('div', { class: 'controls', input: warn }, fields), async () => {
-    const expires = end.value === '' ? '' : new Date(end.value).toISOString();
     const key = await session.admin('AdminCreateKey', {
       account: account.value(),
       name: name.value,
       ...rights.value(),
-      expires,
+      expires: end.value() ?? '',
     });
     return () => {
       showCredentials(session, 'New access key', key);

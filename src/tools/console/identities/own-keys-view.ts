@@ -1,16 +1,19 @@
 // The Keys tab of a tenant, which manages the user's own access keys through the IAM API.
 
 import type { App } from '../app.ts';
-import { ask, attempt, note } from '../dialog.ts';
-import { button, h, type Child } from '../dom.ts';
+import { actionLink, ask, note } from '../dialog.ts';
+import { h, type Child } from '../dom.ts';
 import { dayText } from '../format.ts';
+import { Rights } from '../rights.ts';
 import type { Session } from '../session.ts';
 import { stackedTable } from '../table.ts';
 import { elements, textIn, type Xml } from '../xml.ts';
 import { listPage } from '../list-page.ts';
+import { signOutWarning } from './access-notes.ts';
 import { showCredentials } from './new-credentials.ts';
 
 export function ownKeysView({ session }: App): HTMLElement {
+  const rights = new Rights(session);
   return listPage({
     title: 'Your access keys',
     about:
@@ -19,28 +22,28 @@ export function ownKeysView({ session }: App): HTMLElement {
         : `A new key has the permissions of the role ${session.role.name}. It outlasts this session, expires, and cannot create keys.`,
     action: 'New key',
     create: (reload) => create(session, reload),
-    list: (reload) => keyTable(session, reload),
+    offer: (control) => rights.offer(control, 'iam:CreateAccessKey'),
+    list: (reload) => keyTable(session, rights, reload),
   });
 }
 
-async function keyTable(session: Session, reload: () => void): Promise<Child> {
+async function keyTable(session: Session, rights: Rights, reload: () => void): Promise<Child> {
   // The keys of a user fit into one page.
   const reply = await session.iam('ListAccessKeys');
   const keys = elements(reply, 'ListAccessKeysResult/AccessKeyMetadata/member');
   if (keys.length === 0) return h('p', { class: 'empty' }, 'You have no access keys yet.');
-  const rows = keys.map((key) => rowOf(session, key, reload));
+  const rows = keys.map((key) => rowOf(session, rights, key, reload));
   return h('div', { class: 'card' }, stackedTable(['Key', 'Status', 'Created', ''], rows));
 }
 
-function rowOf(session: Session, key: Xml, reload: () => void): readonly Child[] {
+function rowOf(session: Session, rights: Rights, key: Xml, reload: () => void): readonly Child[] {
   const id = textIn(key, 'AccessKeyId');
   const created = textIn(key, 'CreateDate');
   const expires = textIn(key, 'Expiration');
   const isActive = textIn(key, 'Status') === 'Active';
   const isInUse = id === session.keys.accessKeyId;
   const confirm = (action: string, effect: string): Promise<boolean> => {
-    const warning = isInUse ? ' You are signed in with this key, so this page will stop working.' : '';
-    const text = `Every node refuses ${id} ${effect}.${warning}`;
+    const text = `Every node refuses ${id} ${effect}.${signOutWarning(session, [id])}`;
     return ask({ title: `${action} the key?`, text, action, isHarmful: true });
   };
   const toggle = async (): Promise<void> => {
@@ -56,8 +59,8 @@ function rowOf(session: Session, key: Xml, reload: () => void): readonly Child[]
     reload();
   };
   const actions = [
-    button(isActive ? 'Deactivate' : 'Activate', () => attempt(toggle), { class: 'link' }),
-    button('Delete', () => attempt(remove), { class: 'link' }),
+    rights.offer(actionLink(isActive ? 'Deactivate' : 'Activate', toggle), 'iam:UpdateAccessKey'),
+    rights.offer(actionLink('Delete', remove), 'iam:DeleteAccessKey'),
   ];
   return [
     [h('code', {}, id), isInUse ? h('small', {}, ' (in use here)') : undefined],

@@ -15,7 +15,13 @@ type Unset = NonNullable<Change['unset']>[number];
 
 export async function openNewProvider(session: Session, reload: () => void): Promise<void> {
   const account = await accountField(session);
-  const issuer = h('input', { ...PLAIN, type: 'url', required: true, autofocus: true });
+  const issuer = h('input', {
+    ...PLAIN,
+    type: 'url',
+    required: true,
+    autofocus: true,
+    'data-errors': 'issuer',
+  });
   const settings = settingFields(undefined);
   const fields = [field('Issuer', issuer, 'exactly as in the iss claim'), account.content, settings.content];
   openForm('New provider', 'Add provider', fields, async () => {
@@ -46,11 +52,16 @@ export function openProvider(session: Session, provider: Provider, reload: () =>
 
 /** `unset` names only stored settings, so it is absent for a new provider. */
 function settingFields(stored: Provider | undefined): Fields<Change> {
-  const audiences = h('textarea', { ...PLAIN, rows: '2' }, stored?.audiences.join('\n'));
-  const jwksUrl = h('input', { ...PLAIN, type: 'url', value: stored?.jwks_url });
-  const area = (): HTMLTextAreaElement => h('textarea', { ...PLAIN, rows: '4' });
-  const ca = unshownField('CA certificates (PEM)', area(), stored?.has_ca);
-  const keys = unshownField('Static key set (JWKS)', area(), stored?.has_static_keys);
+  const audiences = h(
+    'textarea',
+    { ...PLAIN, rows: '2', 'data-errors': 'audiences' },
+    stored?.audiences.join('\n'),
+  );
+  const jwksUrl = h('input', { ...PLAIN, type: 'url', value: stored?.jwks_url, 'data-errors': 'jwks_url' });
+  const area = (member: string): HTMLTextAreaElement =>
+    h('textarea', { ...PLAIN, rows: '4', 'data-errors': member });
+  const ca = unshownField('CA certificates (PEM)', area('ca'), stored?.has_ca);
+  const keys = unshownField('Static key set (JWKS)', area('keys'), stored?.has_static_keys);
   const signIn = signInFields(stored?.console);
   const value = (): Change => {
     const url = jwksUrl.value.trim();
@@ -114,12 +125,16 @@ const NEW_SIGN_IN = {
 
 function signInFields(stored: SignIn | undefined): Fields<Pick<Change, 'console' | 'unset'>> {
   const initial = stored ?? NEW_SIGN_IN;
-  const name = requiredInput(initial.name);
-  const clientId = requiredInput(initial.client_id);
-  const password = h('input', { type: 'password', autocomplete: 'new-password' });
+  const name = requiredInput(initial.name, 'console.name');
+  const clientId = requiredInput(initial.client_id, 'console.client_id');
+  const password = h('input', {
+    type: 'password',
+    autocomplete: 'new-password',
+    'data-errors': 'console.client_secret',
+  });
   const secret = unshownField('Client secret', password, initial.has_client_secret);
-  const scopes = requiredInput(initial.scopes.join(' '));
-  const claim = requiredInput(initial.groups_claim);
+  const scopes = requiredInput(initial.scopes.join(' '), 'console.scopes');
+  const claim = requiredInput(initial.groups_claim, 'console.groups_claim');
   const mappings = mappingFields(initial.roles);
   const controls = h(
     'fieldset',
@@ -155,7 +170,7 @@ function mappingFields(stored: readonly Mapping[]): Fields<Mapping[]> {
   const rows = new Map<HTMLElement, () => Mapping>();
   const place = h('div', { class: 'items' });
   const append = (mapping: Mapping): HTMLElement => {
-    const [group, role] = [requiredInput(mapping.group), requiredInput(mapping.role)];
+    const [group, role] = [requiredInput(mapping.group), requiredInput(mapping.role, 'console.roles')];
     const remove = (): void => {
       rows.delete(row);
       row.remove();

@@ -1,7 +1,7 @@
 // The Providers tab, where operators list, test and remove OpenID Connect providers.
 
 import type { App } from '../app.ts';
-import { ask, attempt, later, openDialog } from '../dialog.ts';
+import { actionLink, ask, later, openDialog } from '../dialog.ts';
 import { button, h, type Child } from '../dom.ts';
 import { countText, nameText } from '../format.ts';
 import type { Session } from '../session.ts';
@@ -35,7 +35,7 @@ async function providerTable(session: Session, reload: () => void): Promise<Chil
       button('Test', () => openDialog('Test of the provider', [later(test(session, provider))]), {
         class: 'link',
       }),
-      button('Remove', () => attempt(() => remove(session, provider, reload)), { class: 'link' }),
+      actionLink('Remove', () => remove(session, provider, reload)),
     ],
   ]);
   const columns = ['Issuer', 'Account', 'Audiences', 'Console sign-in', ''];

@@ -4,7 +4,7 @@ import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { copyable, note, openForm } from '../dialog.ts';
 import { h } from '../dom.ts';
 import { indentedJson, nameText } from '../format.ts';
-import type { Session } from '../session.ts';
+import { withoutCommands, type Session } from '../session.ts';
 import { noteAccessChange } from './access-notes.ts';
 import { accountField } from './account-field.ts';
 import { alternatives, field, partsOf, PLAIN, requiredInput, type Fields } from '../form-parts.ts';
@@ -19,7 +19,13 @@ export async function openNewRole(session: Session, reload: () => void): Promise
     accountField(session),
     session.admin('AdminListOidcProviders', {}),
   ]);
-  const name = h('input', { ...PLAIN, required: true, maxlength: '64', autofocus: true });
+  const name = h('input', {
+    ...PLAIN,
+    required: true,
+    maxlength: '64',
+    autofocus: true,
+    'data-errors': 'name EntityAlreadyExists',
+  });
   const trust = alternatives(
     'Who may assume it',
     ['Access keys', trustedKeys()],
@@ -29,7 +35,11 @@ export async function openNewRole(session: Session, reload: () => void): Promise
     ['As a trust policy says', policyField('Trust policy', 'trust_policy', '')],
   );
   const parts = [generalFields(undefined), permissionFields(undefined), trust];
-  const fields = [field('Name', name), account.content, parts.map(({ content }) => content)];
+  const fields = [
+    field('Name', name, 'letters, digits and _+=,.@-'),
+    account.content,
+    parts.map(({ content }) => content),
+  ];
   openForm('New role', 'Create role', fields, async () => {
     const { warnings } = await session.admin('AdminCreateRole', {
       account: account.value(),
@@ -56,7 +66,8 @@ export async function openRole(session: Session, { account, name }: Role, reload
 }
 
 function showWarnings(warnings: readonly string[], reload: () => void): void {
-  for (const warning of warnings) note(`The role was saved with a warning. ${nameText(warning)}`, 'bad');
+  for (const warning of warnings)
+    note(`The role was saved with a warning. ${nameText(withoutCommands(warning))}`, 'bad');
   reload();
 }
 
@@ -89,7 +100,11 @@ function generalFields(role: Role | undefined): Fields<Change> {
  * has the name of a deleted one.
  */
 function policyField(label: string, member: 'policy' | 'trust_policy', stored: string): Fields<Change> {
-  const text = h('textarea', { ...PLAIN, rows: '12', required: true }, indentedJson(stored));
+  const text = h(
+    'textarea',
+    { ...PLAIN, rows: '12', required: true, 'data-errors': member },
+    indentedJson(stored),
+  );
   const value = (): Change => (text.value === text.defaultValue ? {} : { [member]: text.value.trim() });
   return { content: field(label, text), value };
 }
@@ -98,7 +113,7 @@ function permissionFields(role: Role | undefined): Fields<Change> {
   const custom = policyField('Policy', 'policy', role?.policy ?? '');
   const scope = role?.scope;
   if (role !== undefined && scope === undefined) return custom;
-  const buckets = requiredInput(scope === undefined ? '' : scope.buckets.join(' ') || '*');
+  const buckets = requiredInput(scope === undefined ? '' : scope.buckets.join(' ') || '*', 'buckets');
   const readOnly = h('input', { type: 'checkbox', checked: scope?.read_only });
   const simple = {
     content: [
@@ -111,9 +126,9 @@ function permissionFields(role: Role | undefined): Fields<Change> {
 }
 
 function trustedKeys(): Fields<Change> {
-  const keys = requiredInput();
+  const keys = requiredInput('', 'trust.keys');
   return {
-    content: field('Access key IDs', keys, 'separated by spaces'),
+    content: field('Access key IDs', keys, "separated by spaces; a user's key stands for that user"),
     value: () => ({ trust: { keys: partsOf(keys.value, /[\s,]/) } }),
   };
 }
@@ -123,8 +138,9 @@ function trustedProvider(providers: ReplyOf<'AdminListOidcProviders'>['providers
     h('option', { value: arn }, `${nameText(issuer)} (${account})`),
   );
   const provider = h('select', {}, options);
-  const lines = (): HTMLTextAreaElement => h('textarea', { ...PLAIN, rows: '2' });
-  const [groupLines, subjectLines] = [lines(), lines()];
+  const lines = (member: string): HTMLTextAreaElement =>
+    h('textarea', { ...PLAIN, rows: '2', 'data-errors': member });
+  const [groupLines, subjectLines] = [lines('trust.groups'), lines('trust.subjects')];
   const value = (): Change => {
     const [groups, subjects] = [partsOf(groupLines.value, /\n/), partsOf(subjectLines.value, /\n/)];
     const admitted = { ...(groups.length > 0 && { groups }), ...(subjects.length > 0 && { subjects }) };

@@ -5,7 +5,7 @@ import { actionLink, ask, openForm } from '../dialog.ts';
 import { button, h, type Child } from '../dom.ts';
 import { countText, nameText } from '../format.ts';
 import { allPages } from '../s3.ts';
-import type { Session } from '../session.ts';
+import { withoutCommands, type Session } from '../session.ts';
 import { noteAccessChange } from './access-notes.ts';
 import { stackedTable } from '../table.ts';
 import { field, requiredInput } from '../form-parts.ts';
@@ -35,7 +35,7 @@ async function roleTable(session: Session, reload: () => void): Promise<Child> {
       {},
       role.name,
       h('small', {}, nameText(role.description)),
-      role.warnings.map((warning) => h('small', { class: 'warning' }, nameText(warning))),
+      role.warnings.map((warning) => h('small', { class: 'warning' }, nameText(withoutCommands(warning)))),
     ),
     role.account,
     h(
@@ -74,7 +74,7 @@ async function remove(session: Session, { account, name }: Role, reload: () => v
 }
 
 function revokeSession(session: Session): void {
-  const id = requiredInput();
+  const id = requiredInput('', 'access_key_id InvalidRequest');
   const hint = 'Sessions are not stored. A node logs the ID of each session that it issues.';
   openForm('Revoke one session', 'Revoke', field('Access key ID of the session', id, hint), async () => {
     const reply = await session.admin('AdminRevokeSession', { access_key_id: id.value.trim() });

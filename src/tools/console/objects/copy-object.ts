@@ -1,4 +1,5 @@
-// Copies and renames an object on the server. S3 has no rename, so that is a copy followed by a deletion.
+// Copies and renames an object on the server, and makes an older version current.
+// S3 has no rename, so that is a copy followed by a deletion.
 //
 // Invariants:
 //   1. The source is deleted only after the server has confirmed the copy, and only if it is still the object
@@ -9,7 +10,7 @@
 
 import type { Place } from '../s3.ts';
 import { describeFailure, isRefusal, Refusal, type Answer, type S3Caller } from '../session.ts';
-import { pathOf } from '../sign.ts';
+import { pathOf, queryText } from '../sign.ts';
 import { keyProblem } from './object-names.ts';
 
 export interface CopyRequest {
@@ -47,10 +48,22 @@ export async function copyObject(session: S3Caller, request: CopyRequest): Promi
   return deletesSource ? deleteSource(session, source, head) : { kind: 'done' };
 }
 
+/** Copies the version onto its own key, so that the newer versions stay. */
+export async function makeCurrent(session: S3Caller, place: Place, versionId: string): Promise<void> {
+  const head = await headObject(session, place, { versionId });
+  await sendCopy(session, place, head, {
+    'x-amz-copy-source': `${pathOf(place.bucket, place.key)}?${queryText({ versionId })}`,
+  });
+}
+
 /** The reply to a HEAD has no message. For a listed object, status 400 means that it needs a customer key. */
-export async function headObject(session: S3Caller, place: Place): Promise<Answer> {
+export async function headObject(
+  session: S3Caller,
+  place: Place,
+  query: Readonly<Record<string, string>> = {},
+): Promise<Answer> {
   try {
-    return await session.s3({ method: 'HEAD', ...place });
+    return await session.s3({ method: 'HEAD', ...place, query });
   } catch (error) {
     if (!(error instanceof Refusal) || error.status !== 400) throw error;
     const message =
@@ -68,19 +81,15 @@ function isLocked({ header }: Answer, nowMs: number): boolean {
 async function tryCopy(
   session: S3Caller,
   { source, target }: CopyRequest,
-  { header }: Answer,
+  head: Answer,
   conditions: Readonly<Record<string, string>>,
 ): Promise<boolean> {
-  const names = [...KEPT_HEADERS, ...(header(ENCRYPTION).startsWith('aws:kms') ? KMS_HEADERS : [])];
-  const headers = {
-    'x-amz-copy-source': pathOf(source.bucket, source.key),
-    'x-amz-copy-source-if-match': header('etag'),
-    ...Object.fromEntries(names.filter((name) => header(name) !== '').map((name) => [name, header(name)])),
-    ...conditions,
-  };
+  const { header } = head;
   try {
-    const { text } = await session.s3({ method: 'PUT', ...target, headers });
-    if (!text.includes('<CopyObjectResult')) throw new Error('The server did not confirm the copy.');
+    await sendCopy(session, target, head, {
+      'x-amz-copy-source': pathOf(source.bucket, source.key),
+      ...conditions,
+    });
     return true;
   } catch (error) {
     if (!isRefusal(error, 'PreconditionFailed')) throw error;
@@ -89,6 +98,22 @@ async function tryCopy(
     if (isSameSource && 'if-none-match' in conditions) return false;
     throw new Error(`${SOURCE_CHANGED} Nothing was copied.`, { cause: error });
   }
+}
+
+async function sendCopy(
+  session: S3Caller,
+  target: Place,
+  { header }: Answer,
+  more: Readonly<Record<string, string>>,
+): Promise<void> {
+  const names = [...KEPT_HEADERS, ...(header(ENCRYPTION).startsWith('aws:kms') ? KMS_HEADERS : [])];
+  const headers = {
+    'x-amz-copy-source-if-match': header('etag'),
+    ...Object.fromEntries(names.filter((name) => header(name) !== '').map((name) => [name, header(name)])),
+    ...more,
+  };
+  const { text } = await session.s3({ method: 'PUT', ...target, headers });
+  if (!text.includes('<CopyObjectResult')) throw new Error('The server did not confirm the copy.');
 }
 
 async function deleteSource(session: S3Caller, source: Place, { header }: Answer): Promise<CopyOutcome> {

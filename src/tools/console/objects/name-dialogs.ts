@@ -1,26 +1,29 @@
 // The dialogs that ask for a name: new folder, copy and rename.
 
-import { ask, note, openForm } from '../dialog.ts';
+import { note, openForm } from '../dialog.ts';
 import { h } from '../dom.ts';
+import { requiredInput } from '../form-parts.ts';
+import { FieldProblem } from '../form-problems.ts';
 import { nameText } from '../format.ts';
 import { snapshotNumberOf, type Place } from '../s3.ts';
 import { isRefusal, type Session } from '../session.ts';
 import { copyObject } from './copy-object.ts';
 import { fileNameOf, keyProblem } from './object-names.ts';
+import { askToReplace } from './overwrites.ts';
 
 /** A folder is an empty object whose key ends in a slash. */
 export function openNewFolder(session: Session, parent: Place, onChange: () => void): void {
-  const name = nameInput('');
+  const name = requiredInput();
   openForm('New folder', 'Create folder', [h('label', {}, 'Name', name)], async () => {
     const folder = `${name.value.trim().replace(/\/$/, '')}/`;
     const problem = keyProblem(folder);
-    if (problem !== undefined) throw new Error(problem);
+    if (problem !== undefined) throw new FieldProblem(name, problem);
     const place = { bucket: parent.bucket, key: parent.key + folder };
     await session
       .s3({ method: 'PUT', ...place, headers: { 'if-none-match': '*' }, body: '' })
       .catch((error: unknown) => {
         throw isRefusal(error, 'PreconditionFailed')
-          ? new Error('This folder already exists.', { cause: error })
+          ? new FieldProblem(name, 'This folder already exists.')
           : error;
       });
     return onChange;
@@ -41,7 +44,10 @@ export function openCopy(
   onChange: () => void,
 ): void {
   const isReadOnly = snapshotNumberOf(source.bucket) !== undefined;
-  const [bucket, name] = [nameInput(isReadOnly ? '' : source.bucket), nameInput(source.key)];
+  const [bucket, name] = [
+    requiredInput(isReadOnly ? '' : source.bucket, 'InvalidBucketName NoSuchBucket'),
+    requiredInput(source.key),
+  ];
   const deletesSource = action === 'Rename';
   const fields = [
     deletesSource ? undefined : h('label', {}, 'Bucket', bucket),
@@ -51,9 +57,7 @@ export function openCopy(
   openForm(`${action} object`, action, fields, async () => {
     const key = name.value.endsWith('/') ? name.value + fileNameOf(source.key) : name.value;
     const target = { bucket: bucket.value.trim(), key };
-    const text = `${nameText(key)} already exists. Without versioning, replacing it is permanent.`;
-    const mayReplace = (): Promise<boolean> =>
-      ask({ title: 'Replace?', text, action: 'Replace', isHarmful: true });
+    const mayReplace = (): Promise<boolean> => askToReplace(session, target);
     const outcome = await copyObject(session, {
       source,
       target,
@@ -71,8 +75,4 @@ export function openCopy(
   });
   name.focus();
   name.setSelectionRange(name.value.lastIndexOf('/') + 1, name.value.length);
-}
-
-function nameInput(value: string): HTMLInputElement {
-  return h('input', { value, required: true, autocomplete: 'off', spellcheck: 'false' });
 }

@@ -4,16 +4,19 @@
 // <img> element with a media type that the console chooses.
 
 import type { App } from '../app.ts';
-import { ask, attempt, copyable, later, note, openDialog, type Dialog } from '../dialog.ts';
+import { actionButton, copyable, later, openDialog, type Dialog } from '../dialog.ts';
 import { button, fill, h, type Child } from '../dom.ts';
 import { bytesText, nameText, timeText } from '../format.ts';
-import { deleteObjects, listVersions, snapshotNumberOf, type Entry } from '../s3.ts';
+import { Rights } from '../rights.ts';
+import { snapshotNumberOf, type Entry } from '../s3.ts';
 import type { Session } from '../session.ts';
 import { settingEditor } from '../settings/setting-editor.ts';
 import { TAGS_FORM } from '../settings/tags-form.ts';
 import { headObject } from './copy-object.ts';
+import { deleteSelected } from './deletions.ts';
 import { downloadLink } from './downloads.ts';
 import { openCopy } from './name-dialogs.ts';
+import { versionList } from './version-list.ts';
 
 const PICTURES: ReadonlySet<string> = new Set([
   'image/avif',
@@ -37,6 +40,7 @@ interface Opened {
   readonly entry: Entry;
   /** The object is in a snapshot. */
   readonly isReadOnly: boolean;
+  readonly rights: Rights;
   /** Called after the object was changed. */
   readonly changed: () => void;
 }
@@ -49,7 +53,10 @@ export function openObject(app: App, bucket: string, entry: Entry, onChange: () 
     onChange();
   };
   const isReadOnly = snapshotNumberOf(bucket) !== undefined;
-  const opened = { app, bucket, entry, isReadOnly, changed };
+  const rights = new Rights(app.session, { bucket, prefix: entry.key });
+  const opened = { app, bucket, entry, isReadOnly, rights, changed };
+  const versions = (): HTMLElement =>
+    later(versionList({ session: app.session, place: { bucket, key: entry.key }, rights, changed }));
   fill(
     content,
     entry.isDeletion
@@ -57,42 +64,60 @@ export function openObject(app: App, bucket: string, entry: Entry, onChange: () 
       : present(opened),
     isReadOnly
       ? undefined
-      : h('details', { open: entry.isDeletion }, h('summary', {}, 'Versions'), later(versions(opened))),
+      : rights.offer(
+          h('details', { open: entry.isDeletion }, h('summary', {}, 'Versions'), versions()),
+          's3:ListBucketVersions',
+        ),
   );
 }
 
 function present(opened: Opened): Child {
-  const { entry, app, bucket, isReadOnly, changed } = opened;
+  const { entry, app, bucket, isReadOnly, rights, changed } = opened;
   const { session } = app;
   const place = { bucket, key: entry.key };
-  const remove = (): void =>
-    attempt(async () => {
-      const text = `${nameText(entry.key)} will be permanently deleted, unless versioning is enabled.`;
-      if (await ask({ title: 'Delete?', text, action: 'Delete', isHarmful: true })) await drop(opened, '');
-    });
+  const remove = async (): Promise<void> => {
+    if (await deleteSelected(session, { bucket, names: [entry.key] })) changed();
+  };
+  const content = contentOf(opened);
   return [
     h('p', { class: 'muted' }, `${bytesText(entry.bytes)}, changed ${timeText(entry.modified)}`),
-    later(contentOf(opened), ''),
+    later(
+      content.then(({ view }) => view),
+      '',
+    ),
     h(
       'div',
       { class: 'row' },
       h('a', { class: 'button primary', href: downloadLink(session, place), download: true }, 'Download'),
-      button('Copy to …', () => openCopy(session, place, 'Copy', changed)),
+      new Rights(session).offer(
+        button('Copy to …', () => openCopy(session, place, 'Copy', changed)),
+        's3:PutObject',
+      ),
       isReadOnly
         ? undefined
         : [
-            button('Rename', () => openCopy(session, place, 'Rename', changed)),
-            button('Delete', remove, { class: 'harmful' }),
+            rights.offer(
+              button('Rename', () => openCopy(session, place, 'Rename', changed)),
+              's3:DeleteObject',
+            ),
+            rights.offer(actionButton('Delete', remove, { class: 'harmful' }), 's3:DeleteObject'),
           ],
     ),
-    shareForm(session, (lifeS) => session.shareLinkTo(bucket, entry.key, lifeS)),
+    shareForm(session, async (lifeS) =>
+      session.shareLinkTo(bucket, entry.key, lifeS, (await content).linkQuery),
+    ),
     isReadOnly
       ? undefined
-      : h('details', {}, h('summary', {}, 'Tags'), settingEditor(TAGS_FORM, { session, owner: place })),
+      : h(
+          'details',
+          {},
+          h('summary', {}, 'Tags'),
+          rights.editable(settingEditor(TAGS_FORM, { session, owner: place }), 's3:PutObjectTagging'),
+        ),
   ];
 }
 
-function shareForm(session: Session, linkFor: (lifeS: number) => string): HTMLElement {
+function shareForm(session: Session, linkFor: (lifeS: number) => Promise<string>): HTMLElement {
   const life = h(
     'select',
     {},
@@ -105,7 +130,10 @@ function shareForm(session: Session, linkFor: (lifeS: number) => string): HTMLEl
     const until = timeText(new Date(Math.min(wantedMs, session.expiresMs)).toISOString());
     const reason = wantedMs > session.expiresMs ? ', when your session ends' : '';
     const words = `Anyone with this link can read the object until ${until}${reason}.`;
-    fill(place, copyable('Link', linkFor(Number(life.value))), h('small', {}, words));
+    fill(
+      place,
+      later(linkFor(Number(life.value)).then((link) => [copyable('Link', link), h('small', {}, words)])),
+    );
   };
   const label = h('label', {}, 'Share for', life);
   return h(
@@ -116,7 +144,13 @@ function shareForm(session: Session, linkFor: (lifeS: number) => string): HTMLEl
   );
 }
 
-async function contentOf(opened: Opened): Promise<Child> {
+interface Content {
+  readonly view: Child;
+  /** What a shared link adds to the request. */
+  readonly linkQuery: Readonly<Record<string, string>>;
+}
+
+async function contentOf(opened: Opened): Promise<Content> {
   const { app, bucket, entry } = opened;
   const head = await headObject(app.session, { bucket, key: entry.key });
   const type = head.header('content-type');
@@ -124,25 +158,41 @@ async function contentOf(opened: Opened): Promise<Child> {
     h('dt', {}, name),
     h('dd', {}, value),
   ]);
-  return [
-    later(preview(opened, type.split(';')[0]?.trim().toLowerCase() ?? ''), ''),
-    h('details', {}, h('summary', {}, 'Details'), h('dl', {}, ...rows)),
-  ];
+  const shown = preview(opened, type.split(';')[0]?.trim().toLowerCase() ?? '');
+  // Without a charset, browsers show UTF-8 as if it were a legacy encoding.
+  const isUtf8 = /^text\/[^;]+$/i.test(type) && (await shown).isText;
+  return {
+    view: [
+      later(
+        shown.then(({ view }) => view),
+        '',
+      ),
+      h('details', {}, h('summary', {}, 'Details'), h('dl', {}, ...rows)),
+    ],
+    linkQuery: isUtf8 ? { 'response-content-type': `${type}; charset=utf-8` } : {},
+  };
 }
 
-async function preview({ app: { session }, bucket, entry }: Opened, type: string): Promise<Child> {
+async function preview(
+  { app: { session }, bucket, entry }: Opened,
+  type: string,
+): Promise<{ readonly view: Child; readonly isText: boolean }> {
   const { key, bytes } = entry;
-  if (bytes === 0) return h('p', { class: 'muted' }, 'The object is empty.');
+  if (bytes === 0) return { view: h('p', { class: 'muted' }, 'The object is empty.'), isText: false };
   if (PICTURES.has(type) && bytes <= PICTURE_BYTES_MAX) {
     const { blob } = await session.s3({ method: 'GET', bucket, key, as: 'blob' });
-    return picture(new Blob([blob], { type }));
+    return { view: picture(new Blob([blob], { type })), isText: false };
   }
   const headers = { range: `bytes=0-${TEXT_BYTES_MAX - 1}` };
   const { blob } = await session.s3({ method: 'GET', bucket, key, headers, as: 'blob' });
   const text = textOf(new Uint8Array(await blob.arrayBuffer()));
-  if (text === undefined) return h('p', { class: 'muted' }, `No preview of ${type === '' ? 'this' : type}.`);
+  if (text === undefined)
+    return {
+      view: h('p', { class: 'muted' }, `No preview of ${type === '' ? 'this' : type}.`),
+      isText: false,
+    };
   const rest = bytes > TEXT_BYTES_MAX ? h('small', {}, `The first ${bytesText(TEXT_BYTES_MAX)}.`) : undefined;
-  return [h('pre', { tabindex: '0' }, text), rest];
+  return { view: [h('pre', { tabindex: '0' }, text), rest], isText: true };
 }
 
 function picture(blob: Blob): HTMLElement {
@@ -159,53 +209,4 @@ function textOf(bytes: Uint8Array): string | undefined {
   } catch {
     return undefined;
   }
-}
-
-async function versions(opened: Opened): Promise<Child> {
-  const { app, bucket, entry } = opened;
-  const page = await listVersions(app.session, { bucket, prefix: entry.key });
-  const own = page.entries.filter(({ key }) => key === entry.key);
-  if (own.every(({ version }) => version === 'null' || version === ''))
-    return h('p', { class: 'muted' }, 'Versioning is not enabled. You can enable it in the bucket settings.');
-  return h('table', {}, h('tbody', {}, ...own.map((version) => versionRow(opened, version))));
-}
-
-function versionRow(opened: Opened, { version, isLatest, isDeletion, bytes, modified }: Entry): HTMLElement {
-  const remove = (): void =>
-    attempt(async () => {
-      const text = isDeletion
-        ? 'The object will be restored to its previous version.'
-        : 'This version will be permanently deleted.';
-      const action = isDeletion ? 'Restore' : 'Delete permanently';
-      if (await ask({ title: `${action}?`, text, action, isHarmful: !isDeletion }))
-        await drop(opened, version);
-    });
-  const word = isDeletion ? 'deleted' : bytesText(bytes);
-  const { app, bucket, entry } = opened;
-  const get = isDeletion
-    ? undefined
-    : h(
-        'a',
-        { href: downloadLink(app.session, { bucket, key: entry.key }, version), download: true },
-        'Download',
-      );
-  return h(
-    'tr',
-    {},
-    h('td', {}, timeText(modified), isLatest ? h('small', {}, ' now') : undefined),
-    h('td', { class: 'number' }, word),
-    h(
-      'td',
-      { class: 'end' },
-      get,
-      button(isDeletion && isLatest ? 'Restore' : 'Delete', remove, { class: 'link' }),
-    ),
-  );
-}
-
-async function drop({ app, bucket, entry, changed }: Opened, version: string): Promise<void> {
-  const [problem] = await deleteObjects(app.session, bucket, [{ key: entry.key, version }]);
-  if (problem !== undefined) throw new Error(problem);
-  changed();
-  note('Done.');
 }

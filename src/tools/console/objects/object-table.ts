@@ -20,7 +20,6 @@ export interface TableOptions {
 
 interface Row {
   readonly element: HTMLElement;
-  /** Hidden in the row of a deleted object. */
   readonly box: HTMLInputElement;
   readonly size: HTMLElement;
   readonly changed: HTMLElement;
@@ -65,14 +64,15 @@ export class ObjectTable {
     return [...this.#rows].filter(([, { box }]) => box.checked).map(([key]) => key);
   }
 
+  /** The same without the deleted objects. */
+  get selectedPresent(): readonly string[] {
+    return this.selected.filter((key) => this.#rows.get(key)?.entry?.isDeletion !== true);
+  }
+
   replace(folders: readonly string[], entries: readonly Entry[]): void {
     this.#folders = folders;
     this.#entries = entries;
     this.#draw();
-  }
-
-  append(folders: readonly string[], entries: readonly Entry[]): void {
-    this.replace([...this.#folders, ...folders], [...this.#entries, ...entries]);
   }
 
   #sortBy(column: Column): void {
@@ -123,7 +123,7 @@ export class ObjectTable {
   }
 
   get #boxes(): readonly HTMLInputElement[] {
-    return [...this.#rows.values()].map(({ box }) => box).filter(({ hidden }) => hidden === false);
+    return [...this.#rows.values()].map(({ box }) => box);
   }
 
   #selectAll(): void {
@@ -143,8 +143,6 @@ function withEntry(row: Row, entry: Entry): Row {
   const { isDeletion, bytes, modified } = entry;
   row.entry = entry;
   row.element.className = isDeletion ? 'deleted' : '';
-  row.box.hidden = isDeletion;
-  row.box.checked &&= !isDeletion;
   update(row.size, isDeletion ? 'deleted' : bytesText(bytes));
   update(row.changed, timeText(modified));
   return row;

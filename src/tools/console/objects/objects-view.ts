@@ -2,15 +2,17 @@
 // selected ones, and accepts dropped files for upload. The bucket of a snapshot is shown read-only.
 
 import { addressOf, type App } from '../app.ts';
-import { ask, attempt, note } from '../dialog.ts';
+import { actionButton, attempt } from '../dialog.ts';
 import { button, h, type Child } from '../dom.ts';
 import { chosenFiles, droppedFiles, type NamedFile } from './dropped.ts';
 import { countText, nameText } from '../format.ts';
 import { openObject } from './object-dialog.ts';
-import { deleteObjects, listObjects, listVersions, snapshotNumberOf, type Entry, type Page } from '../s3.ts';
+import { listObjects, listVersions, snapshotNumberOf, type Entry, type Page } from '../s3.ts';
 import { publicBadge } from '../public-access.ts';
+import { Rights } from '../rights.ts';
 import { describeFailure } from '../session.ts';
-import { DOWNLOADS_MAX, startDownloads } from './downloads.ts';
+import { deleteAllVersions, deleteSelected } from './deletions.ts';
+import { downloadSelected } from './downloads.ts';
 import { openNewFolder } from './name-dialogs.ts';
 import { ObjectTable } from './object-table.ts';
 
@@ -25,18 +27,18 @@ export class ObjectsView {
   /** The number of the snapshot, if the bucket is read-only. */
   readonly #snapshot: string | undefined;
   readonly #state = h('p', { class: 'muted', role: 'status' });
-  readonly #more = button('Show more', () => this.#load());
-  readonly #deleteChosen = button('Delete', () => attempt(() => this.#delete()), {
+  readonly #more = button('Show more', () => this.#load(this.#pages, this.#pages.length + 1));
+  readonly #deleteChosen = actionButton('Delete', () => this.#delete(), { class: 'harmful', hidden: true });
+  readonly #deleteVersions = actionButton('Delete all versions', () => this.#deleteAllVersions(), {
     class: 'harmful',
     hidden: true,
   });
-  readonly #downloadChosen = button('Download', () => attempt(() => this.#download()), { hidden: true });
-  readonly #deleted = h('input', { type: 'checkbox', change: () => this.reload() });
+  readonly #downloadChosen = actionButton('Download', () => this.#download(), { hidden: true });
+  readonly #deleted = h('input', { type: 'checkbox', change: () => this.#showDeleted() });
   readonly #search: HTMLInputElement;
   readonly #card: HTMLElement;
   readonly #table: ObjectTable;
-  #next: Page['next'];
-  #pages = 0;
+  #pages: readonly Page[] = [];
   #isArriving = false;
   /** Numbers the requests, so that replies to earlier ones are ignored. */
   #turn = 0;
@@ -50,8 +52,9 @@ export class ObjectsView {
       type: 'search',
       placeholder: 'Filter by prefix …',
       'aria-label': 'Filter by prefix',
-      input: () => this.reload(),
+      input: () => this.#load([], 1),
     });
+    this.#deleted.checked = app.browsing.showsDeleted && this.#snapshot === undefined;
     const onOpen = (entry: Entry): void => openObject(app, bucket, entry, () => this.reload());
     this.#table = new ObjectTable({ bucket, prefix, onOpen, onSelect: () => this.#mark() });
     this.#card = h('div', { class: 'card' }, this.#table.element, this.#state, this.#more);
@@ -64,17 +67,18 @@ export class ObjectsView {
     this.reload();
   }
 
-  /** Reloads from the first page. Selected entries that still exist stay selected. */
+  /** Reloads the pages that are shown. Selected entries that still exist stay selected. */
   reload(): void {
-    this.#next = undefined;
-    this.#pages = 0;
-    this.#turn += 1;
-    this.#load();
+    this.#load([], Math.max(1, this.#pages.length));
   }
 
-  /** A user who has loaded later pages keeps them. */
+  #showDeleted(): void {
+    this.#app.browsing.showsDeleted = this.#deleted.checked;
+    this.#load([], 1);
+  }
+
   #reloadSoon(): void {
-    if (this.#isArriving || this.#pages > 1) return;
+    if (this.#isArriving) return;
     this.#isArriving = true;
     setTimeout(() => {
       this.#isArriving = false;
@@ -89,23 +93,38 @@ export class ObjectsView {
       pick.value = '';
     });
     const folder = { bucket: this.#bucket, key: this.#prefix };
+    const rights = new Rights(this.#app.session, { bucket: this.#bucket, prefix: this.#prefix });
     const settings = h('a', { href: addressOf('settings', this.#bucket), class: 'button' }, 'Settings');
     const snapshots = h('a', { href: addressOf('snapshots', this.#bucket), class: 'button' }, 'Snapshots');
+    const showDeleted = h('label', { class: 'check' }, this.#deleted, 'Show deleted');
     const crumbs = this.#crumbs(
       h('a', { href: '#buckets' }, 'Buckets'),
       publicBadge(this.#app.session, this.#bucket),
     );
     return [
-      h('div', { class: 'row' }, crumbs, snapshots, settings),
+      h(
+        'div',
+        { class: 'row' },
+        crumbs,
+        this.#app.cluster === undefined ? rights.offer(snapshots, 's3:ListSnapshots') : snapshots,
+        settings,
+      ),
       h(
         'div',
         { class: 'row tools' },
         this.#search,
-        h('label', { class: 'check' }, this.#deleted, 'Show deleted'),
+        this.#deleted.checked ? showDeleted : rights.offer(showDeleted, 's3:ListBucketVersions'),
         this.#downloadChosen,
-        this.#deleteChosen,
-        button('New folder', () => openNewFolder(this.#app.session, folder, () => this.reload())),
-        button('Upload', () => pick.click(), { class: 'primary' }),
+        rights.offer(this.#deleteChosen, 's3:DeleteObject'),
+        rights.offer(this.#deleteVersions, 's3:DeleteObjectVersion'),
+        rights.offer(
+          button('New folder', () => openNewFolder(this.#app.session, folder, () => this.reload())),
+          's3:PutObject',
+        ),
+        rights.offer(
+          button('Upload', () => pick.click(), { class: 'primary' }),
+          's3:PutObject',
+        ),
         pick,
       ),
     ];
@@ -137,46 +156,50 @@ export class ObjectsView {
     return h('h1', { class: 'crumbs' }, parent, ' / ', root, links, badge);
   }
 
-  #load(): void {
-    const turn = this.#turn;
-    const isFirst = this.#next === undefined;
-    const listing = {
-      bucket: this.#bucket,
-      prefix: this.#prefix + this.#search.value,
-      delimiter: '/' as const,
-      next: this.#next,
-    };
+  /** Continues after the `known` pages until there are `wanted` ones. */
+  #load(known: readonly Page[], wanted: number): void {
+    const turn = (this.#turn += 1);
     this.#more.hidden = true;
     this.#state.textContent = 'Loading …';
-    const list = this.#deleted.checked ? listVersions : listObjects;
-    list(this.#app.session, listing).then(
-      (page) => {
-        if (turn !== this.#turn || !this.element.isConnected) return;
-        this.#add(page);
+    this.#fetch(known, wanted, turn).then(
+      (pages) => {
+        if (turn === this.#turn) this.#show(pages);
       },
       (error: unknown) => {
         if (turn !== this.#turn) return;
-        if (isFirst) this.#table.replace([], []);
-        this.#card.classList.toggle('vacant', isFirst);
+        this.#show(known);
         this.#state.textContent = describeFailure(error);
       },
     );
   }
 
-  #add({ folders, entries, next }: Page): void {
-    // An object with the name of the folder marks an empty folder.
-    const objects = entries.filter(({ isLatest, key }) => isLatest && key !== this.#prefix);
-    if (this.#pages === 0) this.#table.replace(folders, objects);
-    else this.#table.append(folders, objects);
-    this.#pages += 1;
-    this.#next = next;
-    // A page may hold nothing but older versions.
-    if (this.#table.count === 0 && next !== undefined) this.#load();
-    else this.#drawSummary();
+  async #fetch(known: readonly Page[], wanted: number, turn: number): Promise<readonly Page[]> {
+    const listing = {
+      bucket: this.#bucket,
+      prefix: this.#prefix + this.#search.value,
+      delimiter: '/' as const,
+    };
+    const list = this.#deleted.checked ? listVersions : listObjects;
+    const pages = [...known];
+    for (;;) {
+      const page = await list(this.#app.session, { ...listing, next: pages.at(-1)?.next });
+      // An object with the name of the folder marks an empty folder.
+      const entries = page.entries.filter(({ isLatest, key }) => isLatest && key !== this.#prefix);
+      pages.push({ ...page, entries });
+      // A page may hold nothing but older versions.
+      const isEnough = pages.length >= wanted && entries.length + page.folders.length > 0;
+      if (isEnough || page.next === undefined || turn !== this.#turn || !this.element.isConnected)
+        return pages;
+    }
   }
 
-  #drawSummary(): void {
-    const isComplete = this.#next === undefined;
+  #show(pages: readonly Page[]): void {
+    this.#pages = pages;
+    this.#table.replace(
+      pages.flatMap(({ folders }) => folders),
+      pages.flatMap(({ entries }) => entries),
+    );
+    const isComplete = pages.at(-1)?.next === undefined;
     this.#more.hidden = isComplete;
     this.#card.classList.toggle('vacant', this.#table.count === 0);
     const empty =
@@ -191,62 +214,40 @@ export class ObjectsView {
 
   /** Updates the action buttons to match the selection. */
   #mark(): void {
-    const { length } = this.#table.selected;
-    this.#downloadChosen.hidden = length === 0;
+    const { length } = this.#table.selectedPresent;
+    this.#downloadChosen.hidden = this.#deleteChosen.hidden = length === 0;
     this.#downloadChosen.textContent = `Download ${length.toLocaleString()}`;
-    this.#deleteChosen.disabled = false;
-    this.#deleteChosen.hidden = length === 0;
     this.#deleteChosen.textContent = `Delete ${length.toLocaleString()}`;
+    this.#deleteVersions.hidden = !this.#deleted.checked || this.#table.selected.length === 0;
+    this.#deleteVersions.textContent = 'Delete all versions';
   }
 
   async #delete(): Promise<void> {
-    const showProgress = (progress: string): void => {
-      this.#deleteChosen.disabled = true;
-      this.#deleteChosen.textContent = progress;
-    };
-    showProgress('Counting …');
-    const toDelete = (await this.#chosenKeys().finally(() => this.#mark())).map((key) => ({ key }));
-    const count = countText(toDelete.length, 'object');
-    const text = `${count} will be permanently deleted, unless versioning is enabled.`;
-    if (!(await ask({ title: 'Delete?', text, action: 'Delete', isHarmful: true }))) return;
-    try {
-      const problems = await deleteObjects(this.#app.session, this.#bucket, toDelete, (done) =>
-        showProgress(`Deleted ${done.toLocaleString()} of ${toDelete.length.toLocaleString()} …`),
-      );
-      if (problems.length === 0) note(`${count} deleted.`);
-      else note(`${countText(problems.length, 'object')} stayed. ${problems[0] ?? ''}`, 'bad');
-    } finally {
-      this.reload();
-    }
+    const selection = { bucket: this.#bucket, names: this.#table.selectedPresent };
+    await deleteSelected(
+      this.#app.session,
+      selection,
+      (text) => (this.#deleteChosen.textContent = text),
+    ).finally(() => this.reload());
   }
 
-  async #download(): Promise<void> {
-    const isFile = (key: string): boolean => !key.endsWith('/');
-    const keys = (await this.#chosenKeys((found) => found.filter(isFile).length > DOWNLOADS_MAX)).filter(
-      isFile,
-    );
-    if (keys.length === 0) throw new Error('The selected folders are empty.');
-    if (keys.length > DOWNLOADS_MAX)
-      throw new Error(
-        `The console downloads at most ${DOWNLOADS_MAX} objects at once. Use an S3 client for more.`,
-      );
-    note(`Downloading ${countText(keys.length, 'object')}. The browser may ask you to allow several files.`);
-    await startDownloads(this.#app.session, this.#bucket, keys);
+  #deleteAllVersions(): Promise<void> {
+    const selection = { bucket: this.#bucket, names: this.#table.selected };
+    return deleteAllVersions(
+      this.#app.session,
+      selection,
+      (text) => (this.#deleteVersions.textContent = text),
+    ).finally(() => this.reload());
   }
 
-  /** The selected objects and everything in the selected folders. Listing ends early once it `isEnough`. */
-  async #chosenKeys(isEnough = (_found: readonly string[]): boolean => false): Promise<readonly string[]> {
-    const chosen = this.#table.selected;
-    const found = chosen.filter((key) => !key.endsWith('/'));
-    for (const prefix of chosen.filter((key) => key.endsWith('/'))) {
-      let next: Page['next'] = {};
-      while (next !== undefined && !isEnough(found)) {
-        const page: Page = await listObjects(this.#app.session, { bucket: this.#bucket, prefix, next });
-        found.push(...page.entries.map(({ key }) => key));
-        next = page.next;
-      }
-    }
-    return found;
+  #download(): Promise<void> {
+    const folder = { bucket: this.#bucket, key: this.#prefix };
+    return downloadSelected(
+      this.#app.session,
+      folder,
+      this.#table.selectedPresent,
+      (text) => (this.#downloadChosen.textContent = text),
+    ).finally(() => this.#mark());
   }
 
   #upload(files: readonly NamedFile[]): void {

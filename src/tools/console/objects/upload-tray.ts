@@ -9,6 +9,7 @@ import { arrange, button, h, update } from '../dom.ts';
 import { bytesText, countText, nameText } from '../format.ts';
 import type { Session } from '../session.ts';
 import type { NamedFile } from './dropped.ts';
+import { Overwrites } from './overwrites.ts';
 import { Upload } from './uploads.ts';
 
 const AT_ONCE = 2;
@@ -21,7 +22,7 @@ interface Row {
   readonly draw: () => void;
 }
 
-const isDone = ({ state }: Upload): boolean => state.kind === 'done';
+const isDone = ({ state }: Upload): boolean => state.kind === 'done' || state.kind === 'skipped';
 const isActive = ({ state }: Upload): boolean => state.kind === 'running' || state.kind === 'waiting';
 
 export class UploadTray {
@@ -46,9 +47,12 @@ export class UploadTray {
   }
 
   add(bucket: string, prefix: string, files: readonly NamedFile[]): void {
-    const changed = (): void => this.#drawSoon();
+    const batch = {
+      overwrites: new Overwrites(this.#session, files.length),
+      onChange: () => this.#drawSoon(),
+    };
     const added = files.map(({ path, file }) => {
-      return new Upload(this.#session, { bucket, key: prefix + path }, file, changed);
+      return new Upload(this.#session, { bucket, key: prefix + path }, file, batch);
     });
     this.#uploads = [...this.#uploads, ...added];
     this.#showList(true);
@@ -127,7 +131,7 @@ export class UploadTray {
     const rows = new Map(shown.slice(0, ROWS_MAX).map((one) => [one, this.#rows.get(one) ?? this.#row(one)]));
     for (const [upload, row] of rows) {
       // A finished row moves down. Taking it out first leaves the other rows in place.
-      if (isDone(upload) && row.element.className !== 'done') row.element.remove();
+      if (isDone(upload) && row.element.className !== upload.state.kind) row.element.remove();
       row.draw();
     }
     arrange(
@@ -154,11 +158,11 @@ export class UploadTray {
       const { kind } = upload.state;
       element.className = kind;
       bar.value = upload.sentBytes;
-      bar.hidden = kind === 'done';
+      bar.hidden = isDone(upload);
       progress.textContent = progressText(upload);
       stop.hidden = kind !== 'running';
       resume.hidden = kind !== 'stopped' && kind !== 'failed';
-      remove.hidden = kind === 'running' || kind === 'done';
+      remove.hidden = kind === 'running' || isDone(upload);
     };
     return { element, draw };
   }
@@ -171,16 +175,20 @@ export class UploadTray {
 }
 
 function titleOf(uploads: readonly Upload[]): string {
-  const done = uploads.filter(isDone).length;
-  if (done === uploads.length) return 'All uploads are complete';
-  const failed = uploads.filter(({ state }) => state.kind === 'failed').length;
-  const complete = `${done.toLocaleString()} of ${countText(uploads.length, 'upload')} complete`;
-  return failed === 0 ? complete : `${complete}, ${failed.toLocaleString()} failed`;
+  const count = (kind: Upload['state']['kind']): number =>
+    uploads.filter(({ state }) => state.kind === kind).length;
+  if (count('done') === uploads.length) return 'All uploads are complete';
+  const others = (['skipped', 'failed'] as const).filter((kind) => count(kind) > 0);
+  return [
+    `${count('done').toLocaleString()} of ${countText(uploads.length, 'upload')} complete`,
+    ...others.map((kind) => `${count(kind).toLocaleString()} ${kind}`),
+  ].join(', ');
 }
 
 function progressText({ state, file, sentBytes }: Upload): string {
   if (state.kind === 'done') return `${bytesText(file.size)}, complete`;
   if (state.kind === 'waiting') return 'waiting';
+  if (state.kind === 'skipped') return 'skipped, because the object exists';
   const far = `${bytesText(sentBytes)} of ${bytesText(file.size)}`;
   if (state.kind === 'failed') return `failed: ${state.reason}`;
   return state.kind === 'stopped' ? `stopped at ${far}` : far;

@@ -2,11 +2,14 @@
 //
 // The browser stores nothing about an upload. To resume one, even after the page was closed, the console
 // lists the stored parts and skips those whose SHA-256 matches the file.
+//
+// Invariant: an object is replaced only if `Overwrites` allows that. The server checks it with the write.
 
 import { abortUpload, beginUpload, completeUpload, listParts, listUploads } from '../s3.ts';
 import type { Place, StoredPart } from '../s3.ts';
 import { describeFailure, fileBodyOf, isRefusal, Refusal, type FileBody, type Session } from '../session.ts';
 import { base64 } from '../sign.ts';
+import type { Overwrites } from './overwrites.ts';
 
 const MIB = 1024 * 1024;
 const PART_BYTES_MIN = 8 * MIB;
@@ -20,20 +23,29 @@ const PAUSE_MS = 500;
 const PASSING: ReadonlySet<number> = new Set([0, 500, 502, 503, 504]);
 
 export type UploadState =
-  | { readonly kind: 'waiting' | 'running' | 'stopped' | 'done' }
+  | { readonly kind: 'waiting' | 'running' | 'stopped' | 'skipped' | 'done' }
   | { readonly kind: 'failed'; readonly reason: string };
+
+type Conditions = Readonly<Record<string, string>>;
 
 export class Upload {
   readonly place: Place;
   readonly file: File;
   readonly #session: Session;
+  readonly #overwrites: Overwrites;
   readonly #onChange: () => void;
   readonly #sentBytes = new Map<number, number>();
   #stopping = new AbortController();
   #id: string | undefined;
   #state: UploadState = { kind: 'waiting' };
 
-  constructor(session: Session, place: Place, file: File, onChange: () => void) {
+  constructor(
+    session: Session,
+    place: Place,
+    file: File,
+    { overwrites, onChange }: { readonly overwrites: Overwrites; readonly onChange: () => void },
+  ) {
+    this.#overwrites = overwrites;
     this.#session = session;
     this.place = place;
     this.file = file;
@@ -54,9 +66,8 @@ export class Upload {
     this.#sentBytes.clear();
     this.#become({ kind: 'running' });
     try {
-      if (this.file.size <= PART_BYTES_MIN) await this.#sendWhole();
-      else await this.#sendParts();
-      this.#become({ kind: 'done' });
+      const isSent = (!this.#overwrites.allowsAll && (await this.#create())) || (await this.#replace());
+      this.#become({ kind: isSent ? 'done' : 'skipped' });
     } catch (error) {
       // A failed part aborts the others.
       this.#stopping.abort();
@@ -89,12 +100,47 @@ export class Upload {
     this.#onChange();
   }
 
-  async #sendWhole(): Promise<void> {
-    const headers = this.file.type === '' ? {} : { 'content-type': this.file.type };
+  /** Returns false if the object exists. */
+  async #create(): Promise<boolean> {
+    // The server would refuse a large file only after its last part.
+    if (this.file.size > PART_BYTES_MIN && (await this.#isKnownToExist())) return false;
+    try {
+      await this.#send({ 'if-none-match': '*' });
+      return true;
+    } catch (error) {
+      if (isRefusal(error, 'PreconditionFailed')) return false;
+      throw error;
+    }
+  }
+
+  /** Returns false if the user keeps the object. */
+  async #replace(): Promise<boolean> {
+    const mayReplace = await this.#overwrites.mayReplace(this.place);
+    if (mayReplace) await this.#send({});
+    else if (this.#id !== undefined) await abortUpload(this.#session, this.place, this.#id);
+    return mayReplace;
+  }
+
+  async #isKnownToExist(): Promise<boolean> {
+    try {
+      await this.#session.s3({ method: 'HEAD', ...this.place });
+      return true;
+    } catch (error) {
+      if (error instanceof Refusal) return false;
+      throw error;
+    }
+  }
+
+  #send(conditions: Conditions): Promise<void> {
+    return this.file.size <= PART_BYTES_MIN ? this.#sendWhole(conditions) : this.#sendParts(conditions);
+  }
+
+  async #sendWhole(conditions: Conditions): Promise<void> {
+    const headers = { ...conditions, ...(this.file.type !== '' && { 'content-type': this.file.type }) };
     await this.#put(0, { headers, body: await fileBodyOf(this.file) });
   }
 
-  async #sendParts(): Promise<void> {
+  async #sendParts(conditions: Conditions): Promise<void> {
     const { size } = this.file;
     const partBytes = Math.max(PART_BYTES_MIN, Math.ceil(size / PARTS_MAX / MIB) * MIB);
     const known = await this.#resume(partBytes);
@@ -108,7 +154,7 @@ export class Upload {
       }
     };
     await Promise.all(Array.from({ length: PARTS_AT_ONCE }, send));
-    await completeUpload(this.#session, this.place, id, parts);
+    await completeUpload(this.#session, this.place, { id, parts, headers: conditions });
   }
 
   /** Finds an earlier upload of this file to resume, and returns its parts by number. */

@@ -5,6 +5,9 @@ import { elements, indentedXml, withElements, type Xml } from '../xml.ts';
 import { applyEdits, CHECKED, itemName, unknownParts } from './form-model.ts';
 import type { Field, ItemList, Section, SettingForm } from './form-model.ts';
 
+/** The numbers of S3's documents have 32 bits. */
+const NUMBER_MAX = 2 ** 31 - 1;
+
 export interface Draft {
   readonly content: Child;
   /** The element with the edits so far. */
@@ -69,6 +72,7 @@ function sectionDraft(section: Section, element: Xml): Draft {
   const showApplicable = (): void => {
     const now = current();
     for (const { field, label, control } of inputs) {
+      control.setCustomValidity(field.problemOf?.(field.read(now)) ?? '');
       label.hidden = field.applies?.(now) === false;
       // An invalid value in a hidden control would block the submission without a message.
       control.disabled = field.applies?.(now) === false || field.isFixed?.(element) === true;
@@ -115,7 +119,10 @@ function inputOf(field: Field, element: Xml): Input {
     control,
     field.hint && h('small', {}, field.hint),
   );
-  return { field, label, control, value: () => control.value, initial: control.value };
+  // A number box also accepts `1e2` and `7.0`, which S3 does not.
+  const value = (): string =>
+    field.control.kind === 'number' && control.value !== '' ? String(Number(control.value)) : control.value;
+  return { field, label, control, value, initial: value() };
 }
 
 function controlOf({ control }: Field, stored: string): ControlElement {
@@ -130,7 +137,7 @@ function controlOf({ control }: Field, stored: string): ControlElement {
       );
     }
     case 'number':
-      return h('input', { type: 'number', min: String(control.min) });
+      return h('input', { type: 'number', min: String(control.min), max: String(NUMBER_MAX) });
     case 'lines':
       return h('textarea', { rows: '2', spellcheck: 'false' });
     default:

@@ -25,6 +25,8 @@ export interface Field {
   readonly write: (element: Xml, value: string) => Xml;
   /** Whether the field applies, given the fields before it. Absent: always. */
   readonly applies?: (element: Xml) => boolean;
+  /** Why the value cannot be saved, if the server would accept it or not say so. */
+  readonly problemOf?: (value: string) => string | undefined;
   /** Whether the stored value cannot be changed. */
   readonly isFixed?: (element: Xml) => boolean;
 }
@@ -77,12 +79,17 @@ export function unknownParts(section: Section & Pick<SettingForm, 'list'>, eleme
 }
 
 /** The first reason why the document cannot be saved. */
-export function problemIn({ problemOf, list }: SettingForm, document: Xml): string | undefined {
+export function problemIn(form: SettingForm, document: Xml): string | undefined {
+  const { list } = form;
   const ofItems = (list ? elements(document, list.path) : []).flatMap((item, index) => {
-    const problem = list?.problemOf?.(item);
+    const problem = list && problemInSection(list, item);
     return problem === undefined ? [] : `${itemName(list?.noun ?? '', index)}: ${problem}`;
   });
-  return problemOf?.(document) ?? ofItems[0];
+  return problemInSection(form, document) ?? ofItems[0];
+}
+
+function problemInSection({ fields, problemOf }: Section, element: Xml): string | undefined {
+  return fields.flatMap((field) => field.problemOf?.(field.read(element)) ?? [])[0] ?? problemOf?.(element);
 }
 
 export function itemName(noun: string, index: number): string {

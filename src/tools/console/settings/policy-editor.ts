@@ -1,39 +1,47 @@
 // Edits the bucket policy as JSON.
 
-import { attempt } from '../dialog.ts';
+import { actionButton } from '../dialog.ts';
 import { button, fill, h } from '../dom.ts';
+import { ProblemLine } from '../form-problems.ts';
 import { indentedJson } from '../format.ts';
-import { allowsEveryone } from '../public-access.ts';
+import { allowsEveryone, publicReadStatement } from '../public-access.ts';
+import { isRefusal } from '../session.ts';
+import { blocksOf, BLOCK_LABELS } from './public-access-form.ts';
 import { confirmSave, reloading, type EditorOptions } from './setting-editor.ts';
 import type { StoredSetting } from './stored-setting.ts';
 
-const POLICY = { subresource: 'policy', absentCode: 'NoSuchBucketPolicy' };
+export const POLICY = { subresource: 'policy', absentCode: 'NoSuchBucketPolicy' };
 
 export function policyEditor(options: EditorOptions): HTMLElement {
-  return reloading(options, POLICY, (stored, reload) => policyForm(options.owner.bucket, stored, reload));
+  return reloading(options, POLICY, (stored, reload) => policyForm(options, stored, reload));
 }
 
-function policyForm(bucket: string, stored: StoredSetting, reload: () => void): HTMLElement {
+function policyForm(options: EditorOptions, stored: StoredSetting, reload: () => void): HTMLElement {
   const field = h(
     'textarea',
     { 'aria-label': 'Policy', rows: '12', spellcheck: 'false' },
     indentedJson(stored.text),
   );
-  const save = (text: string): void =>
-    attempt(async () => {
+  const problem = new ProblemLine();
+  const save = async (text: string): Promise<void> => {
+    problem.clear();
+    try {
       if (await confirmSave('Policy', warningsOf(text))) await stored.save(text);
-    });
+    } catch (error) {
+      problem.show((await isBlockedAsPublic(options, text, error)) ? new Error(BLOCKED) : error);
+    }
+  };
   const actions = h(
     'div',
     { class: 'row' },
-    button('Save', () => save(field.value.trim()), { class: 'primary' }),
+    actionButton('Save', () => save(field.value.trim()), { class: 'primary' }),
     button('Reset', reload, { class: 'quiet' }),
-    stored.text === '' ? undefined : button('Remove', () => save(''), { class: 'quiet' }),
+    stored.text === '' ? undefined : actionButton('Remove', () => save(''), { class: 'quiet' }),
   );
-  if (stored.text !== '') return h('div', {}, field, actions);
+  if (stored.text !== '') return h('div', { class: 'editor' }, field, problem.element, actions);
   const begin = (): void => {
-    field.value = exampleFor(bucket);
-    fill(place, field, actions);
+    field.value = exampleFor(options.owner.bucket);
+    fill(place, h('div', { class: 'editor' }, field, problem.element, actions));
     field.focus();
   };
   const place = h(
@@ -45,6 +53,18 @@ function policyForm(bucket: string, stored: StoredSetting, reload: () => void): 
   return place;
 }
 
+const BLOCKED = `This bucket refuses public policies. Under Public access, turn off "${BLOCK_LABELS.BlockPublicPolicy}" first.`;
+
+/** S3 refuses such a policy exactly as it refuses a key without the permission. */
+async function isBlockedAsPublic(
+  { session, owner }: EditorOptions,
+  policy: string,
+  error: unknown,
+): Promise<boolean> {
+  if (!isRefusal(error, 'AccessDenied') || policy === '' || !allowsEveryone(policy)) return false;
+  return (await blocksOf(session, owner.bucket)).includes('BlockPublicPolicy');
+}
+
 function warningsOf(policy: string): readonly string[] {
   if (policy === '') return ['The policy will be removed, including the statements that deny access.'];
   return allowsEveryone(policy)
@@ -53,11 +73,9 @@ function warningsOf(policy: string): readonly string[] {
 }
 
 function exampleFor(bucket: string): string {
-  const statement = {
-    Effect: 'Allow',
-    Principal: '*',
-    Action: 's3:GetObject',
-    Resource: `arn:aws:s3:::${bucket}/public/*`,
-  };
-  return JSON.stringify({ Version: '2012-10-17', Statement: [statement] }, undefined, 2);
+  return JSON.stringify(
+    { Version: '2012-10-17', Statement: [publicReadStatement(bucket, 'public/')] },
+    undefined,
+    2,
+  );
 }

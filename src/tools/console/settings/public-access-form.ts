@@ -1,14 +1,24 @@
 // The form for Block Public Access. The user confirms every block that is lifted.
 
-import { textIn, xml } from '../xml.ts';
+import type { S3Caller } from '../session.ts';
+import { parseStrictXml, textIn, xml } from '../xml.ts';
 import { switchField, type SettingForm } from './form-model.ts';
+import { loadSetting } from './stored-setting.ts';
 
-const BLOCKS = [
-  ['BlockPublicPolicy', 'Refuse new public policies'],
-  ['RestrictPublicBuckets', 'Ignore an existing public policy'],
-  ['BlockPublicAcls', 'Refuse new public ACLs'],
-  ['IgnorePublicAcls', 'Ignore existing public ACLs'],
-] as const;
+export const BLOCK_LABELS = {
+  BlockPublicPolicy: 'Refuse new public policies',
+  RestrictPublicBuckets: 'Ignore an existing public policy',
+  BlockPublicAcls: 'Refuse new public ACLs',
+  IgnorePublicAcls: 'Ignore existing public ACLs',
+};
+const BLOCKS = Object.entries(BLOCK_LABELS);
+
+/** The names of the blocks that are on. */
+export async function blocksOf(session: S3Caller, bucket: string): Promise<readonly string[]> {
+  const { text } = await loadSetting(session, { bucket }, PUBLIC_ACCESS_FORM);
+  const { children } = text === '' ? PUBLIC_ACCESS_FORM.empty : parseStrictXml(text);
+  return children.filter((block) => block.text === 'true').map(({ name }) => name);
+}
 
 export const PUBLIC_ACCESS_FORM: SettingForm = {
   title: 'Public access',

@@ -30,7 +30,10 @@ function arnField(label: string, index: number): Field {
   };
 }
 
-const BUCKET_FIELD = arnField('Destination bucket', 5);
+const BUCKET_FIELD: Field = {
+  ...arnField('Destination bucket', 5),
+  problemOf: (name) => (name === '' ? 'Enter the destination bucket.' : undefined),
+};
 
 /** S3 requires the key and the switch for SSE-KMS objects together. */
 const REPLICA_KEY_FIELD: Field = {
@@ -71,7 +74,6 @@ export const REPLICATION_FORM: SettingForm = {
       switchField('Replicate changes to replicas', 'SourceSelectionCriteria/ReplicaModifications/Status'),
       switchField('Enabled', 'Status'),
     ],
-    problemOf: (rule) => (BUCKET_FIELD.read(rule) === '' ? 'Enter the destination bucket.' : undefined),
   },
   warningsOf: (before, after) => {
     const remaining = destinationsOf(after);

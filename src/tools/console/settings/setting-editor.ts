@@ -5,7 +5,8 @@
 
 import { ask, later, note } from '../dialog.ts';
 import { button, fill, h } from '../dom.ts';
-import { describeFailure, type Session } from '../session.ts';
+import { ProblemLine } from '../form-problems.ts';
+import type { Session } from '../session.ts';
 import { elements, indentedXml, parseStrictXml, xmlText, type Xml } from '../xml.ts';
 import { formDraft, type Draft } from './form-fields.ts';
 import { problemIn, type SettingForm } from './form-model.ts';
@@ -60,7 +61,7 @@ class SettingEditor {
   readonly #stored: StoredSetting;
   readonly #before: Xml;
   readonly #place = h('div', { class: 'editor' });
-  readonly #problem = h('p', { class: 'problem', role: 'alert', hidden: true });
+  readonly #problem = new ProblemLine();
   readonly #save = h('button', { class: 'primary' }, 'Save');
   readonly #reset: HTMLButtonElement;
   readonly #switch = button('Edit as XML', () => this.#run(() => this.#switchMode()), { class: 'quiet' });
@@ -80,7 +81,8 @@ class SettingEditor {
     };
     const actions = h('div', { class: 'row' }, this.#save, this.#reset, this.#switch);
     const props = { 'aria-label': form.title, submit, input: () => this.#markChanged() };
-    this.element = h('form', props, this.#place, this.#problem, actions);
+    this.element = h('form', props, this.#place, this.#problem.element, actions);
+    this.#problem.watch(this.element);
     fill(this.#place, this.#draft.content);
     this.#markChanged();
   }
@@ -93,21 +95,19 @@ class SettingEditor {
   }
 
   #run(work: () => Promise<void> | void): void {
-    this.#problem.hidden = true;
+    this.#problem.clear();
     this.#save.disabled = true;
     Promise.resolve()
       .then(work)
-      .catch((error: unknown) => {
-        this.#problem.textContent = describeFailure(error);
-        this.#problem.hidden = false;
-      })
+      .catch((error: unknown) => this.#problem.show(error))
       .finally(() => this.#markChanged());
   }
 
   #switchMode(): void {
     if (this.#source === undefined) {
       // A number box with invalid text has an empty value, which would remove its element.
-      if (!this.element.reportValidity()) return;
+      if (this.element.querySelector('input[type=number]:invalid') !== null && !this.element.reportValidity())
+        return;
       const props = { 'aria-label': `${this.#form.title} as XML`, rows: '14', spellcheck: 'false' };
       this.#source = h('textarea', props, indentedXml(this.#draft.current()));
     } else {

@@ -1,12 +1,14 @@
 // The settings page of a bucket.
 
 import { addressOf, type App } from '../app.ts';
-import { ask, attempt, later, note } from '../dialog.ts';
-import { button, fill, h, type Child } from '../dom.ts';
+import { actionButton, actionLink, ask, attempt, later, note } from '../dialog.ts';
+import { fill, h, type Child } from '../dom.ts';
 import { nameText, timeText } from '../format.ts';
+import { deleteAllVersions } from '../objects/deletions.ts';
+import { setVersioning, UNKNOWN_VERSIONING, versioningOf } from '../objects/versioning.ts';
 import { publicBadge } from '../public-access.ts';
+import { Rights } from '../rights.ts';
 import { abortUpload, deleteBucket, listUploads } from '../s3.ts';
-import { parseXml, textIn, xml, xmlText } from '../xml.ts';
 import { CORS_FORM } from './cors-form.ts';
 import { ENCRYPTION_FORM } from './encryption-form.ts';
 import type { SettingForm } from './form-model.ts';
@@ -14,6 +16,7 @@ import { LIFECYCLE_FORM } from './lifecycle-form.ts';
 import { OBJECT_LOCK_FORM } from './object-lock-form.ts';
 import { policyEditor } from './policy-editor.ts';
 import { PUBLIC_ACCESS_FORM } from './public-access-form.ts';
+import { publishingButton } from './publishing.ts';
 import { REPLICATION_FORM } from './replication-form.ts';
 import { settingEditor } from './setting-editor.ts';
 import { TAGS_FORM } from './tags-form.ts';
@@ -23,43 +26,81 @@ const GIB = 1024 ** 3;
 export function settingsView(app: App, bucket: string): HTMLElement {
   const { session } = app;
   const back = h('a', { href: addressOf('bucket', bucket, '') }, bucket);
-  const badge = h('span', {}, publicBadge(session, bucket));
+  const [badge, publishing, blocks, policy] = [h('span'), h('div'), h('div'), h('div')];
   const crumbs = [h('a', { href: '#buckets' }, 'Buckets'), ' / ', back, ' / Settings', badge];
+  const rights = new Rights(session, { bucket });
   const editing = { session, owner: { bucket } };
-  const editingAccess = { ...editing, onSaved: () => fill(badge, publicBadge(session, bucket)) };
-  const formCard = (form: SettingForm, about: string, options = editing): HTMLElement =>
-    card(form.title, about, settingEditor(form, options));
+  const showExposure = (): void => {
+    fill(badge, publicBadge(session, bucket));
+    fill(publishing, later(publishingButton(session, bucket, rights, showAccess), ''));
+  };
+  const showAccess = (): void => {
+    showExposure();
+    fill(blocks, settingEditor(PUBLIC_ACCESS_FORM, { ...editing, onSaved: showExposure }));
+    fill(policy, policyEditor({ ...editing, onSaved: showExposure }));
+  };
+  showAccess();
+  const formCard = (form: SettingForm, action: string, about: string): HTMLElement =>
+    card(form.title, about, rights.editable(settingEditor(form, editing), action));
   return h(
     'section',
     { class: 'settings' },
     h('h1', { class: 'crumbs' }, crumbs),
-    card('Versions', 'Versioning keeps overwritten and deleted objects.', later(versioning(app, bucket))),
+    card(
+      'Versions',
+      'Versioning keeps overwritten and deleted objects.',
+      rights.editable(later(versioning(app, bucket)), 's3:PutBucketVersioning'),
+    ),
     app.cluster === undefined
       ? undefined
       : card('Quota', 'Limits on the size and the number of objects.', later(quota(app, bucket))),
-    formCard(
-      PUBLIC_ACCESS_FORM,
-      'Only a policy or an ACL makes a bucket public. These settings prevent that.',
-      editingAccess,
+    card(
+      PUBLIC_ACCESS_FORM.title,
+      'A policy or an ACL makes a bucket public, unless these blocks prevent that.',
+      rights.editable([publishing, blocks], 's3:PutBucketPublicAccessBlock'),
     ),
-    card('Policy', 'The bucket policy, as JSON.', policyEditor(editingAccess)),
-    formCard(LIFECYCLE_FORM, 'Rules that delete objects automatically.'),
-    formCard(OBJECT_LOCK_FORM, 'Protects new versions from deletion for a period. Requires versioning.'),
-    formCard(ENCRYPTION_FORM, 'Every object is encrypted. A change applies to new objects only.'),
-    formCard(REPLICATION_FORM, 'Copies objects to a site that an operator has added. Requires versioning.'),
-    formCard(CORS_FORM, 'The origins that may access this bucket from a browser.'),
-    formCard(TAGS_FORM, 'Names and values that describe the bucket.'),
+    card('Policy', 'The bucket policy, as JSON.', rights.editable(policy, 's3:PutBucketPolicy')),
+    formCard(LIFECYCLE_FORM, 's3:PutLifecycleConfiguration', 'Rules that delete objects automatically.'),
+    formCard(
+      OBJECT_LOCK_FORM,
+      's3:PutBucketObjectLockConfiguration',
+      'Protects new versions from deletion for a period. Requires versioning.',
+    ),
+    formCard(
+      ENCRYPTION_FORM,
+      's3:PutEncryptionConfiguration',
+      'Every object is encrypted. A change applies to new objects only.',
+    ),
+    formCard(
+      REPLICATION_FORM,
+      's3:PutReplicationConfiguration',
+      'Copies objects to a site that an operator has added. Requires versioning.',
+    ),
+    formCard(CORS_FORM, 's3:PutBucketCORS', 'The origins that may access this bucket from a browser.'),
+    formCard(TAGS_FORM, 's3:PutBucketTagging', 'Names and values that describe the bucket.'),
     card(
       'Incomplete multipart uploads',
       'They take space until they are completed or removed.',
-      later(unfinished(app, bucket)),
+      rights.editable(later(unfinished(app, bucket)), 's3:AbortMultipartUpload'),
     ),
-    card(
-      'Delete the bucket',
-      'Only an empty bucket can be deleted.',
-      button('Delete bucket', () => remove(app, bucket), { class: 'harmful' }),
-    ),
+    removalCards(app, bucket, rights),
   );
+}
+
+function removalCards(app: App, bucket: string, rights: Rights): Child {
+  const emptying = card(
+    'Empty the bucket',
+    'Deletes every object with all its versions.',
+    emptyButton(app, bucket),
+  );
+  const removal = actionButton('Delete bucket', () => remove(app, bucket), { class: 'harmful' });
+  return [
+    rights.offer(emptying, 's3:DeleteObjectVersion', 's3:ListBucketVersions'),
+    rights.offer(
+      card('Delete the bucket', 'Only an empty bucket can be deleted.', removal),
+      's3:DeleteBucket',
+    ),
+  ];
 }
 
 function card(title: string, about: string, content: Child): HTMLElement {
@@ -67,24 +108,46 @@ function card(title: string, about: string, content: Child): HTMLElement {
   return h('section', { class: 'card' }, words, h('div', {}, content));
 }
 
+const SUSPENSION = {
+  title: 'Suspend versioning?',
+  text: 'The versions that were written with versioning stay. Each name can have only one version that was written without it, and the next upload or deletion of that name destroys it. That includes objects from before versioning was enabled.',
+  action: 'Suspend',
+  isHarmful: true,
+};
+
 async function versioning({ session }: App, bucket: string): Promise<Child> {
-  const query = { versioning: '' };
-  const { text } = await session.s3({ method: 'GET', bucket, query });
-  const box = h('input', { type: 'checkbox', checked: textIn(parseXml(text), 'Status') === 'Enabled' });
-  box.addEventListener('change', () =>
-    attempt(async () => {
-      const status = box.checked ? 'Enabled' : 'Suspended';
-      const body = xmlText(xml('VersioningConfiguration', [xml('Status', status)]));
-      try {
-        await session.s3({ method: 'PUT', bucket, query, body });
-      } catch (error) {
-        box.checked = !box.checked;
-        throw error;
-      }
-      note(box.checked ? 'Versioning is enabled.' : 'Versioning is suspended. Existing versions are kept.');
-    }),
-  );
+  const stored = await versioningOf(session, bucket);
+  if (stored === 'Unknown') return h('p', { class: 'muted' }, UNKNOWN_VERSIONING);
+  let isEnabled = stored === 'Enabled';
+  const box = h('input', { type: 'checkbox', checked: isEnabled });
+  const change = async (): Promise<void> => {
+    if (isEnabled && !(await ask(SUSPENSION))) return;
+    await setVersioning(session, bucket, isEnabled ? 'Suspended' : 'Enabled');
+    isEnabled = !isEnabled;
+    note(isEnabled ? 'Versioning is enabled.' : 'Versioning is suspended.');
+  };
+  let isBusy = false;
+  box.addEventListener('click', (event) => {
+    if (isBusy) {
+      event.preventDefault();
+      return;
+    }
+    isBusy = true;
+    attempt(() =>
+      change().finally(() => {
+        isBusy = false;
+        box.checked = isEnabled;
+      }),
+    );
+  });
   return h('label', { class: 'check' }, box, 'Enable versioning');
+}
+
+/** The shortest number of GiB that is stored as these bytes. */
+function gibText(bytes: number): string {
+  let decimals = 0;
+  while (decimals < 10 && Math.round(Number((bytes / GIB).toFixed(decimals)) * GIB) !== bytes) decimals += 1;
+  return (bytes / GIB).toFixed(decimals);
 }
 
 async function quota({ session }: App, bucket: string): Promise<Child> {
@@ -93,11 +156,18 @@ async function quota({ session }: App, bucket: string): Promise<Child> {
   const size = h('input', {
     type: 'number',
     min: '0',
+    max: String(Math.floor(Number.MAX_SAFE_INTEGER / GIB)),
     step: 'any',
     placeholder: 'any',
-    value: bytes === undefined ? '' : String(bytes / GIB),
+    value: bytes === undefined ? '' : gibText(bytes),
   });
-  const count = h('input', { type: 'number', min: '0', placeholder: 'any', value: objects?.toString() });
+  const count = h('input', {
+    type: 'number',
+    min: '0',
+    max: String(Number.MAX_SAFE_INTEGER),
+    placeholder: 'any',
+    value: objects?.toString(),
+  });
   const save = (event: Event): void => {
     event.preventDefault();
     attempt(async () => {
@@ -117,32 +187,39 @@ async function unfinished({ session }: App, bucket: string): Promise<Child> {
   const uploads = await listUploads(session, bucket, '');
   if (uploads.length === 0) return h('p', {}, 'There are none.');
   const rows = uploads.map(({ key, id, begun }) => {
-    const drop = (): void =>
-      attempt(async () => {
-        await abortUpload(session, { bucket, key }, id);
-        row.remove();
-      });
+    const drop = async (): Promise<void> => {
+      const text = `The parts of ${nameText(key)} will be deleted. If a client is still uploading it, that upload fails.`;
+      if (!(await ask({ title: 'Remove the upload?', text, action: 'Remove', isHarmful: true }))) return;
+      await abortUpload(session, { bucket, key }, id);
+      row.remove();
+    };
     const row = h(
       'tr',
       {},
       h('td', {}, nameText(key)),
       h('td', { class: 'muted' }, timeText(begun)),
-      h('td', { class: 'end' }, button('Remove', drop, { class: 'link' })),
+      h('td', { class: 'end' }, actionLink('Remove', drop)),
     );
     return row;
   });
   return h('table', {}, h('tbody', {}, ...rows));
 }
 
-function remove({ session }: App, bucket: string): void {
-  attempt(async () => {
-    const question = {
-      title: 'Delete the bucket?',
-      text: `${bucket} and its settings will be permanently deleted.`,
-    };
-    if (!(await ask({ ...question, action: 'Delete', isHarmful: true }))) return;
-    await deleteBucket(session, bucket);
-    location.hash = '#buckets';
-    note(`${bucket} was deleted.`);
-  });
+function emptyButton({ session }: App, bucket: string): HTMLElement {
+  const label = 'Empty bucket';
+  const show = (text: string): void => void (control.textContent = text);
+  const control = actionButton(
+    label,
+    () => deleteAllVersions(session, { bucket, names: [''] }, show).finally(() => show(label)),
+    { class: 'harmful' },
+  );
+  return control;
+}
+
+async function remove({ session }: App, bucket: string): Promise<void> {
+  const text = `${bucket} and its settings will be permanently deleted.`;
+  if (!(await ask({ title: 'Delete the bucket?', text, action: 'Delete', isHarmful: true }))) return;
+  await deleteBucket(session, bucket);
+  location.hash = '#buckets';
+  note(`${bucket} was deleted.`);
 }

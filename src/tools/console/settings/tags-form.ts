@@ -1,6 +1,6 @@
 // The form for the tags of a bucket or an object.
 
-import { textIn, withElements, xml } from '../xml.ts';
+import { withElements, xml } from '../xml.ts';
 import { valueField, type SettingForm } from './form-model.ts';
 
 export const TAGS_FORM: SettingForm = {
@@ -14,13 +14,12 @@ export const TAGS_FORM: SettingForm = {
     noun: 'tag',
     create: () => xml('Tag', [xml('Key'), xml('Value')]),
     fields: [
-      valueField('Name', 'Key'),
+      { ...valueField('Name', 'Key'), problemOf: (name) => (name === '' ? 'Enter a name.' : undefined) },
       // S3 requires the element even if the value is empty.
       {
         ...valueField('Value', 'Value'),
         write: (tag, value) => withElements(tag, 'Value', [xml('Value', value)]),
       },
     ],
-    problemOf: (tag) => (textIn(tag, 'Key') === '' ? 'Enter a name.' : undefined),
   },
 };

@@ -1,10 +1,10 @@
 // The pages before a user is signed in: the form for an access key, the providers, and the choice of a role.
 
 import type { ReplyOf } from '../../../contracts/operations.ts';
-import { attempt } from '../dialog.ts';
+import { attempt, showPage } from '../dialog.ts';
 import { button, fill, h, type Child } from '../dom.ts';
 import { nameText } from '../format.ts';
-import { callSignIn, describeFailure, isRefusal, type Login } from '../session.ts';
+import { callSignIn, describeFailure, isRefusal, Refusal, type Login } from '../session.ts';
 import { canSaveLogin, forgetLogin, savedLogin } from './saved-login.ts';
 import { finishSingleSignOn, isReturnFromProvider, leaveForProvider } from './single-sign-on.ts';
 
@@ -17,8 +17,23 @@ export function startSignIn(enter: Enter): void {
   showCentered(h('p', { class: 'muted', role: 'status' }, 'Signing in …'));
   const entering = isReturnFromProvider()
     ? finishSingleSignOn().then((reply) => chooseRole(reply, enter))
-    : savedLogin().then((login) => (login === undefined ? showSignIn(enter) : enter(login)));
+    : savedLogin().then((login) => (login === undefined ? showSignIn(enter) : resume(login, enter)));
   entering.catch((error: unknown) => showSignIn(enter, describeFailure(error)));
+}
+
+/** Only a refusal of the credentials ends a saved login. An outage says nothing about them. */
+async function resume(login: Login, enter: Enter): Promise<void> {
+  try {
+    await enter(login);
+  } catch (error) {
+    if (error instanceof Refusal && [400, 403].includes(error.status)) throw error;
+    const choices = [
+      button('Try again', () => startSignIn(enter), { class: 'primary' }),
+      button('Sign out', () => showSignIn(enter), { class: 'quiet' }),
+    ];
+    const problem = h('p', { class: 'problem', role: 'alert' }, describeFailure(error));
+    showCentered(h('form', { class: 'card sign-in' }, h('h1', {}, 'Predastore'), problem, choices));
+  }
 }
 
 /** Ends the saved login. `notice` says why the user has to sign in again. */
@@ -29,7 +44,7 @@ export function showSignIn(enter: Enter, notice = ''): void {
 }
 
 function showCentered(content: Child): void {
-  fill(document.body, h('main', { class: 'center' }, content));
+  showPage(h('main', { class: 'center' }, content));
 }
 
 function showForm(enter: Enter, notice: string): void {

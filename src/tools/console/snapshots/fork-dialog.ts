@@ -1,7 +1,7 @@
 // The dialog that makes a writable bucket from a snapshot, and shows the progress.
 
 import { addressOf, type App } from '../app.ts';
-import { note, openForm } from '../dialog.ts';
+import { note, openForm, openResult } from '../dialog.ts';
 import { h } from '../dom.ts';
 import { bytesText, countText } from '../format.ts';
 import { holdWarning } from './hold-warning.ts';
@@ -16,6 +16,7 @@ export function openFork(app: App, snapshot: number, source: SnapshotBucket): vo
     minlength: '3',
     maxlength: '63',
     autofocus: true,
+    'data-errors': 'InvalidBucketName BucketAlreadyExists BucketAlreadyOwnedByYou',
     value: source.Deleted === true ? source.Name : '',
   });
   const state = h('p', { role: 'status' });
@@ -24,9 +25,9 @@ export function openFork(app: App, snapshot: number, source: SnapshotBucket): vo
     const pages = pagesOf((token) =>
       callSnapshots(app, 'ForkBucket', { ...request, ContinuationToken: token }),
     );
-    for await (const { Objects, Bytes, SourceDeleted, Hold, ContinuationToken } of pages) {
+    for await (const { Objects, Bytes, SourceDeleted, Lost = 0, Hold, ContinuationToken } of pages) {
       const totals = `${countText(Objects, 'object')}, ${bytesText(Bytes)}`;
-      if (ContinuationToken === undefined) return () => finish(request.Bucket, totals, SourceDeleted);
+      if (ContinuationToken === undefined) return () => finish(request.Bucket, totals, SourceDeleted, Lost);
       if (!state.isConnected) break;
       state.textContent = `${totals} so far. Keep this dialog open … ${holdWarning(Hold)}`;
     }
@@ -34,8 +35,11 @@ export function openFork(app: App, snapshot: number, source: SnapshotBucket): vo
   });
 }
 
-function finish(bucket: string, totals: string, isSourceDeleted: boolean): void {
-  note(`${bucket} has ${totals}.`);
+function finish(bucket: string, totals: string, isSourceDeleted: boolean, lost: number): void {
+  const text = `${bucket} has ${totals}.`;
+  const lack = `It lacks ${countText(lost, 'object')} that the snapshot has lost.`;
+  if (lost === 0) note(text);
+  else openResult('The fork is incomplete', h('p', { class: 'caution' }, `${text} ${lack}`));
   if (isSourceDeleted) note('The source was deleted, so its default encryption was not inherited.', 'bad');
   location.hash = addressOf('bucket', bucket, '');
 }

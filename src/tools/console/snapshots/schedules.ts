@@ -1,13 +1,14 @@
 // The table of snapshot schedules, and the dialogs that create, change and delete one.
 
 import type { App } from '../app.ts';
-import { ask, attempt, note, openForm } from '../dialog.ts';
-import { button, h, type Child } from '../dom.ts';
+import { actionLink, ask, note, openForm } from '../dialog.ts';
+import { h, type Child } from '../dom.ts';
 import { timeText } from '../format.ts';
 import { stackedTable } from '../table.ts';
 import { callSnapshots, pagesOf, type Schedule } from './snapshot-api.ts';
 import { LOCK_WARNING } from './snapshot-dialogs.ts';
 import { DAY_S, nameField, periodField, periodText, scopeField, textField } from './snapshot-fields.ts';
+import type { Offer } from './snapshot-rights.ts';
 
 const COLUMNS = ['Name', 'Buckets', 'Every', 'Keeps', 'Last run', ''];
 
@@ -23,15 +24,15 @@ function isOwn({ cluster }: App, { Owner: owner }: Schedule): boolean {
   return (cluster !== undefined) === (owner === 'operator');
 }
 
-export async function scheduleTable(app: App, onChange: () => void): Promise<Child> {
+export async function scheduleTable(app: App, offer: Offer, onChange: () => void): Promise<Child> {
   const schedules = await listSchedules(app);
   if (schedules.length === 0) return h('p', { class: 'muted' }, 'There are no schedules.');
   const rows = schedules.map((schedule): readonly Child[] => {
-    const action = (label: string, onClick: () => void): HTMLElement =>
-      button(label, onClick, { class: 'link', 'aria-label': `${label} schedule ${schedule.Name}` });
+    const action = (label: string, work: () => Promise<void> | void): HTMLElement =>
+      offer(actionLink(label, work, `${label} schedule ${schedule.Name}`), 's3:SnapshotSchedule');
     const actions = [
       action('Change', () => openSchedule(app, schedule, onChange)),
-      action('Delete', () => attempt(() => remove(app, schedule, onChange))),
+      action('Delete', () => remove(app, schedule, onChange)),
     ];
     return [
       schedule.Name,

@@ -42,7 +42,8 @@ const PARAMETERS: Readonly<Record<string, string>> = {
 /** The elements of replies that are not text, by name. */
 const LISTS = new Set(['Snapshots', 'Schedules', 'Buckets', 'Changes', 'Restored', 'Removed', 'Errors']);
 const FLAGS = new Set(['Deleted', 'SourceDeleted', 'WasComplete']);
-const NUMBER = /^(Number|Size|Objects|Bytes|Unchanged|(Last)?Snapshot|\w+(Count|Seconds))$/;
+const NUMBER =
+  /^(Number|Size|Objects|Bytes|Unchanged|Lost|\w+NotRestored|(Last)?Snapshot|\w+(Count|Seconds))$/;
 
 /** Members that are undefined are not sent. */
 type Request<Name extends SnapshotOperation> = {

@@ -1,11 +1,12 @@
 // The dialogs that create, lock and delete a snapshot.
 
 import type { App } from '../app.ts';
-import { ask, attempt, note, openForm } from '../dialog.ts';
-import { button, h, type Child } from '../dom.ts';
+import { actionLink, ask, note, openForm } from '../dialog.ts';
+import { h, type Child } from '../dom.ts';
 import { countText, timeText } from '../format.ts';
 import { callSnapshots, snapshotTitle, type Snapshot } from './snapshot-api.ts';
 import { nameField, periodField, scopeField } from './snapshot-fields.ts';
+import type { Offer } from './snapshot-rights.ts';
 
 export const LOCK_WARNING = 'No one can shorten or remove a lock, not even an operator.';
 
@@ -28,16 +29,14 @@ export function isLocked({ session }: App, { LockedUntil: until }: Snapshot): bo
 }
 
 /** The buttons that lock and delete a snapshot. A tenant cannot change the snapshot of an operator. */
-export function snapshotActions(app: App, snapshot: Snapshot, onChange: () => void): Child {
+export function snapshotActions(app: App, snapshot: Snapshot, offer: Offer, onChange: () => void): Child {
   if (app.cluster === undefined && snapshot.Owner === 'operator')
     return h('small', {}, 'taken by an operator');
-  const action = (label: string, onClick: () => void): HTMLElement =>
-    button(label, onClick, { class: 'link', 'aria-label': `${label} snapshot ${snapshot.Number}` });
+  const action = (label: 'Lock' | 'Delete', work: () => Promise<void> | void): HTMLElement =>
+    offer(actionLink(label, work, `${label} snapshot ${snapshot.Number}`), `s3:Snapshot${label}`);
   return [
     action('Lock', () => openLock(app, snapshot, onChange)),
-    isLocked(app, snapshot)
-      ? undefined
-      : action('Delete', () => attempt(() => remove(app, snapshot, onChange))),
+    isLocked(app, snapshot) ? undefined : action('Delete', () => remove(app, snapshot, onChange)),
   ];
 }
 

@@ -59,7 +59,11 @@ type Scope = { readonly Buckets: string[] } | { readonly AllBuckets: true };
 export function scopeField({ cluster }: App, names: readonly string[] | undefined): Fields<Scope> {
   const all = h('input', { type: 'checkbox', checked: names === undefined });
   const props = { required: true, autocomplete: 'off', spellcheck: 'false' };
-  const input = h('input', { ...props, value: names?.join(' ') });
+  const input = h('input', {
+    ...props,
+    value: names?.join(' '),
+    'data-errors': 'InvalidBucketName NoSuchBucket',
+  });
   const named = h('label', {}, 'Bucket names', input, h('small', {}, 'Separate them with spaces.'));
   const showInput = (): void => {
     input.disabled = all.checked;

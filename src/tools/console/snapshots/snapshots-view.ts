@@ -1,9 +1,10 @@
 // The Snapshots tab: the list with schedules and retained space, and the page of one snapshot.
 
 import { addressOf, type App } from '../app.ts';
-import { attempt, later } from '../dialog.ts';
+import { actionLink, later } from '../dialog.ts';
 import { button, fill, h, type Child } from '../dom.ts';
 import { bytesText, countText, timeText } from '../format.ts';
+import { Rights } from '../rights.ts';
 import { listAllUsage, listUsage } from '../s3.ts';
 import { stackedTable } from '../table.ts';
 import { openDiff } from './diff-dialog.ts';
@@ -12,6 +13,7 @@ import { openRestore } from './restore-dialog.ts';
 import { openSchedule, scheduleTable } from './schedules.ts';
 import { listSnapshots, snapshotTitle, type Snapshot, type SnapshotBucket } from './snapshot-api.ts';
 import { isLocked, openCreate, snapshotActions } from './snapshot-dialogs.ts';
+import { snapshotOffer, type Offer } from './snapshot-rights.ts';
 
 const ROWS_PER_STEP = 100;
 const NAMES_SHOWN_MAX = 3;
@@ -23,9 +25,10 @@ function listLink(): HTMLElement {
 /** With `bucket`, only the snapshots of that bucket are listed. */
 export function snapshotsView(app: App, bucket: string | undefined): HTMLElement {
   const [list, schedules, space] = [h('div'), h('div'), h('div')];
+  const offer = snapshotOffer(app, bucket);
   const reload = (): void => {
-    fill(list, later(snapshotTable(app, bucket, reload)));
-    fill(schedules, later(scheduleTable(app, reload)));
+    fill(list, later(snapshotTable(app, bucket, offer, reload)));
+    fill(schedules, later(scheduleTable(app, offer, reload)));
     fill(space, later(spaceTable(app)));
   };
   reload();
@@ -38,19 +41,24 @@ export function snapshotsView(app: App, bucket: string | undefined): HTMLElement
   return h(
     'section',
     { class: 'snapshots' },
-    h('div', { class: 'row' }, title, create),
+    h('div', { class: 'row' }, title, offer(create, 's3:SnapshotCreate')),
     list,
     h(
       'section',
       { class: 'card' },
-      h('div', { class: 'row' }, h('h2', {}, 'Schedules'), schedule),
+      h('div', { class: 'row' }, h('h2', {}, 'Schedules'), offer(schedule, 's3:SnapshotSchedule')),
       schedules,
     ),
     h('section', { class: 'card' }, h('h2', {}, 'Space'), space),
   );
 }
 
-async function snapshotTable(app: App, bucket: string | undefined, reload: () => void): Promise<Child> {
+async function snapshotTable(
+  app: App,
+  bucket: string | undefined,
+  offer: Offer,
+  reload: () => void,
+): Promise<Child> {
   const snapshots = await listSnapshots(app, { BucketName: bucket });
   if (snapshots.length === 0) return h('p', { class: 'empty' }, 'There are no snapshots yet.');
   const columns = ['Snapshot', 'Created', 'Buckets', 'Locked until', ''];
@@ -64,7 +72,7 @@ async function snapshotTable(app: App, bucket: string | undefined, reload: () =>
     timeText(snapshot.Created),
     bucketsText(snapshot),
     isLocked(app, snapshot) ? timeText(snapshot.LockedUntil ?? '') : '–',
-    snapshotActions(app, snapshot, reload),
+    snapshotActions(app, snapshot, offer, reload),
   ]);
 }
 
@@ -146,20 +154,24 @@ export function snapshotView(app: App, number: string): HTMLElement {
 
 function bucketRow(app: App, snapshot: Snapshot, bucket: SnapshotBucket): readonly Child[] {
   const isDeleted = bucket.Deleted === true;
-  const action = (label: string, onClick: () => void): HTMLElement =>
-    button(label, onClick, { class: 'link', 'aria-label': `${label} ${bucket.Name}` });
+  const offer = snapshotOffer(app, isDeleted ? undefined : bucket.Name);
+  const action = (label: string, needed: string, work: () => Promise<void> | void): HTMLElement =>
+    offer(actionLink(label, work, `${label} ${bucket.Name}`), needed);
+  // Objects are read through S3, where an operator's key reaches only its own account.
+  const browse = new Rights(app.session, { bucket: bucket.Alias }).offer(
+    h('a', { href: addressOf('bucket', bucket.Alias, ''), 'aria-label': `Browse ${bucket.Name}` }, 'Browse'),
+    's3:ListBucket',
+  );
   return [
     h('span', {}, bucket.Name, deletedBadge(isDeleted)),
     h('code', {}, bucket.Alias),
     [
-      h(
-        'a',
-        { href: addressOf('bucket', bucket.Alias, ''), 'aria-label': `Browse ${bucket.Name}` },
-        'Browse',
-      ),
-      action('Compare', () => attempt(() => openDiff(app, snapshot, bucket))),
-      isDeleted ? undefined : action('Restore', () => openRestore(app, snapshot.Number, bucket.Name)),
-      action('Fork', () => openFork(app, snapshot.Number, bucket)),
+      browse,
+      action('Compare', 's3:ListSnapshotChanges', () => openDiff(app, snapshot, bucket)),
+      isDeleted
+        ? undefined
+        : action('Restore', 's3:SnapshotRestore', () => openRestore(app, snapshot.Number, bucket.Name)),
+      action('Fork', 's3:SnapshotFork', () => openFork(app, snapshot.Number, bucket)),
     ],
   ];
 }

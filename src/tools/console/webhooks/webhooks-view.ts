@@ -1,7 +1,7 @@
 // The Webhooks tab, where operators watch deliveries, and test, change and remove webhooks.
 
 import type { App } from '../app.ts';
-import { actionLink, ask, note } from '../dialog.ts';
+import { actionLink, ask, note, openDialog } from '../dialog.ts';
 import { h, type Child } from '../dom.ts';
 import { countText, nameText, timeText } from '../format.ts';
 import { listPage } from '../list-page.ts';
@@ -37,7 +37,7 @@ function webhookTable(session: Session, webhooks: readonly Webhook[], reload: ()
     deliveryOf(webhook),
     [
       actionLink('Change', () => openWebhook(session, webhook, reload)),
-      actionLink('Test', () => test(session, webhook)),
+      actionLink('Test', () => test(session, webhook, reload)),
       webhook.backlog === 0
         ? undefined
         : actionLink('Discard events', () => discard(session, webhook, reload)),
@@ -71,10 +71,16 @@ function deliveryOf({
   );
 }
 
-async function test(session: Session, { name }: Webhook): Promise<void> {
+async function test(session: Session, { name }: Webhook, reload: () => void): Promise<void> {
   const { delivered, failure = '' } = await session.admin('AdminTestWebhook', { name });
+  reload();
   if (delivered) note('The endpoint accepted the test event.');
-  else note(`The test failed: ${nameText(failure)}`, 'bad');
+  else
+    openDialog(
+      `Test of ${name}`,
+      [h('p', { class: 'problem' }, `The test failed: ${nameText(failure)}`)],
+      'small',
+    );
 }
 
 async function discard(session: Session, { name }: Webhook, reload: () => void): Promise<void> {

@@ -68,10 +68,10 @@ test('sizes and times sort the largest first, and a second click reverses that',
   expect(orders.map((clicks) => keysAfter(...clicks))).toEqual(['abc', 'cba', 'bac', 'acb', 'acb']);
 });
 
-test('a new key defaults to the only account with buckets, and otherwise to the own account', () => {
+test('a new key defaults to the own account, even if one tenant owns all buckets', () => {
   const [own, first, second] = ['0', '1', '2'].map((digit) => digit.repeat(12));
   expect(accountChoiceOf(own, [first, first], [{ account: second, name: 'acme' }])).toMatchObject({
-    preselected: first,
+    preselected: own,
     options: [{ account: own }, { label: `${first} (2 buckets)` }, { label: `acme, ${second} (0 buckets)` }],
   });
   expect(accountChoiceOf(own, [first, second], []).preselected).toBe(own);

@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from '@jest/globals';
 import { allowsEveryone, exposureOf } from '../../../../src/tools/console/public-access.ts';
+import { CORS_FORM } from '../../../../src/tools/console/settings/cors-form.ts';
 import { ENCRYPTION_FORM } from '../../../../src/tools/console/settings/encryption-form.ts';
 import { CHECKED, problemIn, unknownParts } from '../../../../src/tools/console/settings/form-model.ts';
 import { LIFECYCLE_FORM } from '../../../../src/tools/console/settings/lifecycle-form.ts';
@@ -100,6 +101,34 @@ describe('Object Lock', () => {
   test('a period that was typed before the retention was switched off is not saved', () => {
     expect(lock(governance, { Default: '', Period: '9' })).toEqual(enabled);
   });
+});
+
+test('a CORS origin is refused if no browser can send it', () => {
+  const isRefused = (origin) => {
+    const rule = edited(CORS_FORM.list, CORS_FORM.list.create([]), { 'Allowed origins': origin });
+    return problemIn(CORS_FORM, xml('CORSConfiguration', [rule])) !== undefined;
+  };
+  const good = [
+    '*',
+    'null',
+    'https://a.example',
+    'https://*.example',
+    '*.example',
+    'http://localhost:*',
+    'capacitor://localhost',
+    'http://[::1]:8080',
+  ];
+  const bad = [
+    '',
+    'https://a.example/',
+    'a.example',
+    'https://a.example,https://b.example',
+    'https://A.example',
+    'https://a.example:443',
+    'https://*.example/*',
+    '*.example/',
+  ];
+  expect([...good, ...bad].filter(isRefused)).toEqual(bad);
 });
 
 test('going back to the cluster key drops the KMS key and keeps the SSE-C block', () => {
