@@ -133,10 +133,17 @@ function describeCopied(copied: BackupRestoreReport): readonly string[] {
 }
 
 function describeOriginals({ snapshots, versions }: KeptOriginals): readonly string[] {
-  return describeLists([
-    [snapshots, 'new snapshots keep the objects of the backup that later writes replace'],
-    [versions, 'noncurrent null versions of the backup get an id, so that later writes do not replace them'],
-  ]);
+  // The numbers of the snapshots come from the time of the start, so a preview cannot name them.
+  const kept = `${snapshots.count} new snapshots keep the objects of the backup that later writes replace. \`predastore recovery status\` names them.`;
+  return [
+    ...(snapshots.count === 0 ? [] : [kept]),
+    ...describeLists([
+      [
+        versions,
+        'noncurrent null versions of the backup get an id, so that later writes do not replace them',
+      ],
+    ]),
+  ];
 }
 
 function describeLists(lists: readonly (readonly [NamedKeys, string])[]): readonly string[] {
@@ -157,7 +164,7 @@ function describeSnapshots({ restored, incomplete }: BackupRestoreReport['snapsh
     incomplete.slice(0, NAMES_SHOWN).join(', ') + (incomplete.length > NAMES_SHOWN ? ', …' : '');
   return [
     ...lines,
-    `Snapshots with objects whose shards are gone: ${numbers}. Reading or listing those objects fails.`,
+    `Snapshots with objects whose shards are gone: ${numbers}. Reading those objects fails.`,
     'If you deleted such a snapshot after the backup, first repeat every fork and restore that you made from it, and then delete it again.',
   ];
 }

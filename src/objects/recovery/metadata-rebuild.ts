@@ -294,23 +294,23 @@ class MetadataRebuild {
     await this.#copied?.load();
     if (copy !== undefined) this.#fates.findEnded(copy);
     if (layout !== undefined) await this.#filler.put(CLUSTER_SUBJECT, encodeRecord(layout));
-    const originals = await this.#keepOriginals();
+    const takeSnapshots = await this.#keepOriginals();
     const deleted = await this.#restoreBuckets();
     await this.#restoreWrites();
     const created = new Date(copy?.summary.takenMs ?? 0).toISOString();
     await this.#copied?.snapshots.keepDeletedBuckets(deleted, created, this.#plan.nowMs);
     const replayed = stream && (await this.#replayStream(stream));
-    return { ...(await this.#report()), ...(replayed && { replayed }), ...originals };
+    return { ...(await takeSnapshots()), ...(await this.#report()), ...(replayed && { replayed }) };
   }
 
-  async #keepOriginals(): Promise<Pick<RebuildReport, 'originals'>> {
+  async #keepOriginals(): Promise<() => Promise<Pick<RebuildReport, 'originals'>>> {
     const { view, seals, copy, goesBack, nowMs } = this.#plan;
-    if (goesBack !== true || copy === undefined || this.#copied === undefined) return {};
-    const originals = await keepReplacedObjects({
+    if (goesBack !== true || copy === undefined || this.#copied === undefined)
+      return () => Promise.resolve({});
+    return keepReplacedObjects({
       ...{ view, copy, filler: this.#filler, blobs: this.#blobs, loader: this.#copied },
       ...{ replay: this.#replay, groups: seals.groups(), laterWrites: this.#laterWrites, nowMs },
     });
-    return { originals };
   }
 
   async #restoreWrites(): Promise<void> {

@@ -3,10 +3,13 @@
 //
 // A current object stays in a snapshot of its bucket. Snapshots hold no noncurrent versions, so a noncurrent
 // `null` version gets an id instead.
+//
+// Invariant: that snapshot differs from the rebuilt bucket only in the originals that it keeps, so restoring
+// it deletes nothing. It is therefore taken last. The backup alone lacks the keys whose old shards are gone.
 
 import { hash } from 'node:crypto';
 import { composeVersionId, NULL_VERSION } from '../../base/core/ids.ts';
-import type { ObjectRecord } from '../../contracts/records.ts';
+import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { decoded, decodeObject, encodeObject } from '../../metadata/records/record-codec.ts';
 import { objectSubject, versionName, versionSubject } from '../../metadata/subjects.ts';
 import type { View } from '../../metadata/view/view.ts';
@@ -33,17 +36,28 @@ export interface KeptOriginals {
   readonly versions: NamedKeys;
 }
 
-/** Call it when the view has the backup and nothing else. */
-export async function keepReplacedObjects(parts: Parts): Promise<KeptOriginals> {
+/**
+ * Call it when the view has the backup and nothing else. Call its result, which takes the snapshots, after
+ * the last change of an object.
+ */
+export async function keepReplacedObjects(
+  parts: Parts,
+): Promise<() => Promise<{ readonly originals: KeptOriginals }>> {
   const { view, filler, copy, loader } = parts;
   const [snapshots, versions] = [new NameList(), new NameList()];
-  const bucketIds = new Set<string>();
+  const buckets = new Map(view.decoded.buckets.list().map(({ record }) => [record.id, record]));
+  const numbers = new Map<BucketRecord, number>();
   for (const group of parts.groups) {
     const sealed = group[0]?.sealed;
     if (sealed === undefined || sealed.upload !== undefined) continue;
     const { bucket, key } = sealed;
     const { current, noncurrent } = replacedAt(parts, sealed, group);
-    if (current !== undefined) bucketIds.add(bucket);
+    const owner = buckets.get(bucket);
+    if (current !== undefined && owner !== undefined) {
+      const number = numbers.get(owner) ?? (await loader.snapshots.reserve(parts.nowMs));
+      numbers.set(owner, number);
+      await loader.snapshots.retain({ bucketId: bucket, number, key }, current);
+    }
     if (noncurrent === undefined) continue;
     const renamed = withOwnId(noncurrent);
     // Both have the same row in the view if the version had an internal id, so the removal comes first.
@@ -53,9 +67,11 @@ export async function keepReplacedObjects(parts: Parts): Promise<KeptOriginals> 
   }
   await filler.flush();
   const created = new Date(copy.summary.takenMs).toISOString();
-  for (const { record } of view.decoded.buckets.list())
-    if (bucketIds.has(record.id)) snapshots.add(await loader.snapshots.take(record, created, parts.nowMs));
-  return { snapshots, versions };
+  return async () => {
+    for (const [bucket, number] of numbers)
+      snapshots.add(await loader.snapshots.take(bucket, number, created));
+    return { originals: { snapshots, versions } };
+  };
 }
 
 /** The readable records of the backup that the writes of one key, or a truncated stream, may replace. */

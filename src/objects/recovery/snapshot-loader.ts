@@ -6,9 +6,10 @@
 // Invariant: a snapshot shows what it showed in the backup. An object whose shards are gone is marked as
 // lost, so that reading it fails. Without the mark, the snapshot would show no object or a later one.
 
-import type { BucketRecord } from '../../contracts/records.ts';
+import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { SNAPSHOT_NUMBER_MAX, snapshotBucketName } from '../../contracts/snapshots.ts';
 import { LOST_MARK } from '../../metadata/rows/retained-rows.ts';
+import { encodeObject } from '../../metadata/records/record-codec.ts';
 import { decodeCounter, encodeCounter, encodeSnapshot } from '../../metadata/records/snapshot-codec.ts';
 import { liveNumbers, retainedAt } from '../../metadata/snapshots/snapshot-lookup.ts';
 import { numberFloorAt, SKIPPED_NUMBERS } from '../../metadata/snapshots/snapshot-numbers.ts';
@@ -64,11 +65,26 @@ export class SnapshotLoader {
     await this.#filler.flush();
   }
 
+  /** Returns a number for `take`. */
+  async reserve(nowMs: number): Promise<number> {
+    const counter = this.#view.recordAt(SNAPSHOT_COUNTER_SUBJECT);
+    const last = counter === undefined ? SKIPPED_NUMBERS : decodeCounter(counter.record);
+    const number = Math.min(SNAPSHOT_NUMBER_MAX, Math.max(last, numberFloorAt(nowMs)) + 1);
+    await this.#filler.put(SNAPSHOT_COUNTER_SUBJECT, encodeCounter(number));
+    await this.#filler.flush();
+    return number;
+  }
+
+  /**
+   * Makes the snapshot with a reserved number show `current`, whatever replaces it before `take`. The earlier
+   * snapshots that showed the live record read this row too.
+   */
+  retain({ bucketId, number, key }: RetainedRow, current: ObjectRecord): Promise<void> {
+    return this.#filler.put(retainedSubject(bucketId, number, key), encodeObject(current));
+  }
+
   /** Takes a snapshot of a bucket as the view has it now. Returns the bucket name under which it is read. */
-  async take({ id, name, account }: BucketRecord, created: string, nowMs: number): Promise<string> {
-    const number = await this.#setCounter(
-      Math.max(this.#lastNumber() ?? SKIPPED_NUMBERS, numberFloorAt(nowMs)) + 1,
-    );
+  async take({ id, name, account }: BucketRecord, number: number, created: string): Promise<string> {
     const record = { v: 1, number, account, created, buckets: [{ id, name, account }] } as const;
     await this.#filler.put(snapshotSubject(number), encodeSnapshot(record));
     await this.#filler.flush();
@@ -85,20 +101,9 @@ export class SnapshotLoader {
     if (buckets.length === 0) return;
     for (const bucket of buckets)
       if (this.#view.usage(bucket.id).objects > 0)
-        this.#created.push(await this.take(bucket, created, nowMs));
+        this.#created.push(await this.take(bucket, await this.reserve(nowMs), created));
     await this.#removeLiveRecords(new Set(buckets.map(({ id }) => id)));
     await this.#filler.flush();
-  }
-
-  #lastNumber(): number | undefined {
-    const counter = this.#view.recordAt(SNAPSHOT_COUNTER_SUBJECT);
-    return counter && decodeCounter(counter.record);
-  }
-
-  async #setCounter(wanted: number): Promise<number> {
-    const last = Math.min(SNAPSHOT_NUMBER_MAX, wanted);
-    await this.#filler.put(SNAPSHOT_COUNTER_SUBJECT, encodeCounter(last));
-    return last;
   }
 
   async #removeLiveRecords(ids: ReadonlySet<string>): Promise<void> {

@@ -70,8 +70,11 @@ test('the originals outlast the acceptance, and the commands of the report bring
     'original',
   ]);
   expect(await runQuoted(report, 'snapshot diff', { NUMBER, BUCKET: 'app' })).toMatch(/M.*docs\/plan/);
-  await runQuoted(report, 'snapshot restore', { NUMBER, 'BUCKET/PREFIX': 'app/docs/', flags: ['--yes'] });
+  await runQuoted(report, 'snapshot restore', { NUMBER, 'BUCKET/PREFIX': 'app', flags: ['--yes'] });
   await runQuoted(report, 'snapshot remove', { NUMBER });
-  expect([await read({ Key: 'docs/plan' }), await read({ Key: STAGED[0] })]).toEqual(['original', STAGED[0]]);
+  const { Contents } = await send('ListObjectsV2', {});
+  const contents = await Promise.all(Contents.map(async ({ Key }) => [Key, await read({ Key })]));
+  const later = STAGED.map((key) => [key, key]);
+  expect(contents).toEqual([['contract', 'signed'], ['docs/plan', 'original'], ...later]);
   expect(await machine.predastore('recovery', 'expiring')).toMatchObject({ code: 1, stdout: '' });
 });

@@ -1,11 +1,12 @@
 // Every kind of state that a store can take back in time: either a row, or the reason why it needs none.
 
+import { ADVICE } from './advice.ts';
 import { DELETIONS } from './deletions.ts';
 import { IDENTITIES } from './identities.ts';
 import { LOST_CHANGES } from './lost-changes.ts';
 import { OTHER_SYSTEMS } from './other-systems.ts';
 
-export const ROWS = { ...DELETIONS, ...IDENTITIES, ...OTHER_SYSTEMS, ...LOST_CHANGES };
+export const ROWS = { ...DELETIONS, ...IDENTITIES, ...OTHER_SYSTEMS, ...LOST_CHANGES, ...ADVICE };
 
 export const WITHOUT_ROW: Readonly<Record<string, readonly string[]>> = {
   'It stores nothing of its own.': [

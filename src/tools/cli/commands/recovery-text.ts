@@ -42,7 +42,7 @@ const SECTIONS: Readonly<Record<string, readonly [string, string]>> = {
   ],
   originals: [
     'Snapshots with the objects of the backup that later writes have replaced',
-    'They stay after acceptance. In BUCKET-snap-NUMBER-s3alias, S3 clients read the bucket as the backup had it. "predastore snapshot diff NUMBER BUCKET" lists the changes. Copy objects back, or run "predastore snapshot restore NUMBER BUCKET/PREFIX", which also deletes the keys that were added there. Then run "predastore snapshot remove NUMBER".',
+    'They stay after acceptance. BUCKET-snap-NUMBER-s3alias shows the recovered bucket with these originals in place of the later writes. "predastore snapshot diff NUMBER BUCKET" lists the changes. Copy objects back, or run "predastore snapshot restore NUMBER BUCKET/PREFIX" before you complete uploads or let clients write, because it also reverts every change since the recovery. Then run "predastore snapshot remove NUMBER".',
   ],
   'original-versions': [
     'Noncurrent null versions of the backup that were kept under a new id',

@@ -122,8 +122,10 @@ async function lostObjects(calls: NodeCalls): Promise<readonly Finding[]> {
   do {
     const { objects, next } = await calls.askAny('AdminListLost', { after });
     lost.count += objects.length;
-    for (const { bucket, key, state } of objects.slice(0, LOST_NAMES_MAX - lost.names.length))
-      lost.names.push(`${bucket}/${key} (${state})`);
+    for (const { bucket, key, state, snapshots } of objects.slice(0, LOST_NAMES_MAX - lost.names.length))
+      lost.names.push(
+        `${bucket}/${key} (${state}${snapshots === undefined ? '' : `, in snapshot ${snapshots.join(', ')}`})`,
+      );
     after = next;
   } while (after !== '');
   return lost.count === 0 ? [] : [lost];

@@ -54,20 +54,25 @@ function versions() {
   return scanVersions(view.tables, query).entries.map(({ version }) => version.record);
 }
 
-test('going back keeps the overwritten objects in a snapshot that shows the backup', async () => {
+test('going back keeps the overwritten objects in a snapshot that differs in nothing else', async () => {
   const [original, same] = [objectOf(blobAt(1_000)), objectOf(blobAt(2_000))];
   const mistake = objectOf(blobAt(COPIED_MS + 1_000));
   put('key', mistake);
-  put('added', objectOf(blobAt(COPIED_MS + 2_000)));
-  const report = await goBack([copied('key', original), copied('same', same)]);
+  const [added, edited] = [2_000, 3_000].map((ms) => objectOf(blobAt(COPIED_MS + ms)));
+  put('added', added);
+  put('edited', edited);
+  const reclaimed = copied('edited', objectOf(blobAt(3_000)), []);
+  const report = await goBack([copied('key', original), copied('same', same), reclaimed]);
   const [{ number, account }] = view.decoded.snapshots.all();
   expect(report.originals.snapshots.names).toEqual([`kept-snap-${number}-s3alias`]);
   expect(report.copied.snapshots).toEqual({ restored: 0, incomplete: [], created: [] });
-  expect(['key', 'same', 'added'].map((key) => etagIn(number, key))).toEqual([
+  expect(['key', 'same', 'added', 'edited'].map((key) => etagIn(number, key))).toEqual([
     original.etag,
     same.etag,
-    undefined,
+    added.etag,
+    edited.etag,
   ]);
+  expect(view.usage('b1')).toMatchObject({ objects: 4, snapshotObjects: 1 });
   expect([etagOf('key'), account]).toEqual([mistake.etag, BUCKET.account]);
   expect(await deletedByAcceptance()).toEqual([]);
 });

@@ -86,8 +86,8 @@ async function backUp() {
   return verifyBackup(path);
 }
 
-const rebuild = (copy) =>
-  rebuildMetadata({ seals, view, nodes: new Set(NODES), completesUploads: false, copy, nowMs });
+const rebuild = (copy, goesBack = false) =>
+  rebuildMetadata({ seals, view, nodes: new Set(NODES), completesUploads: false, copy, nowMs, goesBack });
 
 function recordIn(number, key) {
   if (number === 'live') {
@@ -138,6 +138,18 @@ test.each([
     expect(decodeCounter(view.recordAt(subjects.SNAPSHOT_COUNTER_SUBJECT).record)).toBe(2);
   },
 );
+
+test('the snapshot that keeps the originals alters no earlier snapshot', async () => {
+  await writeTwoSnapshots();
+  const copy = await backUp();
+  for (const key of ['later', 'overwritten', 'new']) await put(key, 'after');
+  await rebuild(copy, true);
+  const numbers = [1, 2, view.decoded.snapshots.all().at(-1).number, 'live'];
+  expect(states('overwritten', numbers)).toEqual(['first', 'second', 'third', 'after']);
+  expect(states('later', numbers)).toEqual(['first', 'first', 'first', 'after']);
+  expect(states('new', numbers)).toEqual(['-', '-', 'after', 'after']);
+  expect(states('deleted', numbers)).toEqual(['first', '-', '-', '-']);
+});
 
 test('a cluster that never took a snapshot writes backups that earlier releases read', async () => {
   await put('key', 'first');
