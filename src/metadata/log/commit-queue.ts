@@ -22,6 +22,9 @@
 // six to nine syncs for a batch of any size, and one for a single message. A replicated stream already shares
 // its syncs between requests, so a group saves it only CPU time.
 //
+// One record that would need a batch takes a single sync if nothing else is written meanwhile. Such tries
+// leave one after the other, for as long as that is cheaper than a group.
+//
 // Invariants:
 //   1. A try that finds the queue idle is sent at once. A lone writer never makes the queue gather.
 //   2. Groups and single tries do not take each other's room, so neither kind starves the other.
@@ -59,8 +62,10 @@ interface QueueParts<Try extends QueuedTry, Outcome> {
   /** Resolves with the outcome of each. */
   readonly sendGroup: (group: readonly Try[]) => Promise<readonly Outcome[]>;
   readonly mayJoinGroup: (one: Try) => boolean;
-  /** Whether the try is an atomic batch even when it goes alone. */
+  /** Whether the try can be an atomic batch even when it goes alone. */
   readonly isBatch: (one: Try) => boolean;
+  /** Whether such a try will probably be a single message, if no other one is in flight. */
+  readonly avoidsBatch: (one: Try) => boolean;
   readonly hasOneReplica: () => boolean;
   readonly clock: Clock;
 }
@@ -132,26 +137,31 @@ export class CommitQueue<Try extends QueuedTry, Outcome> {
     this.#gathering = undefined;
   }
 
+  /** The syncs that the try will probably take if it goes alone. */
   #syncsOf(one: Try): number {
+    return this.#parts.avoidsBatch(one) ? 1 : this.#syncsMaxOf(one);
+  }
+
+  #syncsMaxOf(one: Try): number {
     return this.#parts.hasOneReplica() && this.#parts.isBatch(one) ? BATCH_SYNCS : 1;
   }
 
   #fits(one: Try): boolean {
     const syncsMax = this.#parts.hasOneReplica() ? SINGLE_SYNCS_MAX : REPLICATED_SINGLES_MAX;
-    return this.#singleSyncs + this.#syncsOf(one) <= syncsMax;
+    return this.#singleSyncs + this.#syncsMaxOf(one) <= syncsMax;
   }
 
   async #sendAlone(one: Try): Promise<Outcome> {
-    const syncs = this.#syncsOf(one);
+    const [syncs, syncsMax] = [this.#syncsOf(one), this.#syncsMaxOf(one)];
     this.#singles.set(one, this.#parts.mayJoinGroup(one));
-    this.#singleSyncs += syncs;
+    this.#singleSyncs += syncsMax;
     const sentMs = this.#parts.clock.monotonicMs();
     try {
       return await this.#parts.sendAlone(one);
     } finally {
       this.#noteAnswer(sentMs, syncs);
       this.#singles.delete(one);
-      this.#singleSyncs -= syncs;
+      this.#singleSyncs -= syncsMax;
       this.#sendWaiting();
     }
   }

@@ -1,6 +1,12 @@
 // Sends one commit, or a group of them, to the stream in one request. A group is an atomic batch behind one
 // guard (guards.ts), so the stream syncs once for all of its commits.
 //
+// A message can expect only one subject, so even one record with an expectation of its own needs a batch to
+// expect its guard too. A server with one replica takes nine syncs for that batch, and one for a message. So
+// there, a record that is the node's only request expects the guard, and that the stream ends where the view
+// does. The stream then has no message that the check against the view has missed, which implies the record's
+// own expectation. Any other append defeats such a try, so the node sends batches while others write.
+//
 // Invariants of a request with a guard:
 //   1. Every commit that is sent was checked against a view that contains the guard. One that fails that
 //      check is left out, and costs the others nothing.
@@ -20,6 +26,7 @@ import {
 import type { Attempt } from './attempt.ts';
 import type { Guard, GuardOptions, Guards } from './guards.ts';
 import type { SharedBarriers } from './shared-barriers.ts';
+import type { ViewFeed } from './view-feed.ts';
 
 export const CONFLICT = { kind: 'conflict' } as const;
 const GUARD = Buffer.from('.');
@@ -36,19 +43,31 @@ export type TryOutcome = AppendOutcome & {
   readonly renewed?: Pick<Guard, 'revision'>;
 };
 
-interface SenderOptions extends Pick<GuardOptions, 'feed' | 'trust'> {
+interface SenderOptions extends Pick<GuardOptions, 'trust'> {
   readonly client: Pick<StreamClient, 'append' | 'appendBatch'>;
+  readonly feed?: Pick<ViewFeed, 'reach' | 'start'>;
+  readonly hasOneReplica?: () => boolean;
 }
 
 export class CommitSender {
   readonly #options: SenderOptions;
   readonly #guards: Guards;
   readonly #answers: SharedBarriers;
+  #inFlight = 0;
+  /** The last message that the stream has acknowledged to this sender. */
+  #storedTo = 0;
+  /** Whether the last lone record was stored directly after the view, whichever way it was sent. */
+  #wasUndisturbed = true;
 
   constructor(options: SenderOptions, guards: Guards, answers: SharedBarriers) {
     this.#options = options;
     this.#guards = guards;
     this.#answers = answers;
+  }
+
+  /** Whether a record that has an expectation of its own is likely to take one sync if it goes alone. */
+  get isUndisturbed(): boolean {
+    return this.#wasUndisturbed;
   }
 
   /** Sends the messages as they are. */
@@ -60,9 +79,16 @@ export class CommitSender {
       messages.length === 1
         ? client.append({ messageId, isExpired, ...present(messages[0], 'a record') }, attempt.timeoutMs())
         : client.appendBatch(batch, attempt.timeoutMs());
-    const outcome = await this.#answers.offerWrite(sending, messages.length);
-    if (outcome.kind === 'stored' && !outcome.duplicate) await trust.check(outcome.sequence, appliedBefore);
-    return outcome;
+    this.#inFlight += 1;
+    try {
+      const outcome = await this.#answers.offerWrite(sending, messages.length);
+      if (outcome.kind !== 'stored' || outcome.duplicate) return outcome;
+      this.#storedTo = outcome.sequence + messages.length - 1;
+      await trust.check(outcome.sequence, appliedBefore);
+      return outcome;
+    } finally {
+      this.#inFlight -= 1;
+    }
   }
 
   /** Resolves with the outcome of each. */
@@ -89,18 +115,21 @@ export class CommitSender {
   ): Promise<TryOutcome[]> {
     const revision = present(guard.revision, 'the revision of a guard that was written');
     await this.#options.feed?.reach(revision);
+    const viewEnd = this.#isLoneRecord(commits) ? await this.#viewEnd() : undefined;
+    const streamEnd = this.#wasUndisturbed && this.#inFlight === 0 ? viewEnd : undefined;
     const sent = new Set(commits.filter(({ isOutdated, isExpired }) => !isOutdated() && !isExpired()));
     const [first] = sent;
     if (first === undefined) return commits.map(() => CONFLICT);
     const request = {
       batchId: first.batchId,
       messageId: first.messageId,
-      messages: messagesOf(guard.subject, revision, [...sent]),
+      messages: messagesOf(guard.subject, revision, [...sent], streamEnd),
       isExpired: () => [...sent].some(({ isExpired }) => isExpired()),
     };
     const sending = this.send(request, attempt);
     // The commit that has caused the error of a group gets it again when it is sent alone.
     const outcome = await (sent.size === 1 ? sending : sending.catch(() => CONFLICT));
+    if (viewEnd !== undefined) this.#wasUndisturbed = isStoredAt(outcome, viewEnd + 1);
     if (outcome.kind !== 'stored') {
       await this.#guards.renew(guard, attempt);
       // A stream without room for the group may have room for some of its commits.
@@ -117,17 +146,48 @@ export class CommitSender {
       return { kind: 'stored', sequence, duplicate: outcome.duplicate };
     });
   }
+
+  /**
+   * Where the view ends once it has this sender's messages. Call it before the commits are checked: if the
+   * view advances in between, the stream refuses the try.
+   */
+  async #viewEnd(): Promise<number | undefined> {
+    const { feed } = this.#options;
+    await feed?.reach(this.#storedTo);
+    return feed?.start.safe;
+  }
+
+  /** Whether the request would save syncs by expecting the end of the stream. */
+  #isLoneRecord(commits: readonly OutgoingCommit[]): boolean {
+    const messages = commits.length === 1 ? commits[0]?.messages : undefined;
+    const needsBatch = messages?.length === 1 && messages[0]?.expectedSequence !== undefined;
+    return needsBatch && this.#options.hasOneReplica?.() === true;
+  }
+}
+
+function isStoredAt(outcome: AppendOutcome, sequence: number): boolean {
+  return outcome.kind === 'stored' && outcome.sequence === sequence;
 }
 
 /**
  * A message has one expectation for a subject. A lone record that needs none of its own expects the guard.
- * Otherwise the guard is the first message of an atomic batch.
+ * So does one that expects `streamEnd` instead of its own. Otherwise the guard is the first message of an
+ * atomic batch.
  */
-function messagesOf(guard: string, revision: number, commits: readonly OutgoingCommit[]): OutgoingMessage[] {
+function messagesOf(
+  guard: string,
+  revision: number,
+  commits: readonly OutgoingCommit[],
+  streamEnd: number | undefined,
+): OutgoingMessage[] {
   const [first, second] = commits.flatMap(({ messages }) => messages);
   assert(first !== undefined, 'a commit has a record');
   if (second === undefined && first.expectedSequence === undefined)
     return [{ expectedSubject: guard, expectedSequence: revision, ...first }];
+  if (second === undefined && streamEnd !== undefined)
+    return [
+      { ...first, expectedSubject: guard, expectedSequence: revision, expectedStreamSequence: streamEnd },
+    ];
   assert(first.expectedStreamSequence === undefined, 'a batch expects nothing of the whole stream');
   return [
     {

@@ -82,7 +82,10 @@ export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'>, Run
     'isFull' | 'refuses' | 'require' | 'refused' | 'revoker' | 'requireForRevocation'
   >;
   /** Absent while the stream is being created, when it has no other writer. */
-  readonly feed?: Pick<ViewFeed, 'position' | 'reach' | 'recordAt' | 'tombstoneAt' | 'truncatedTo' | 'watch'>;
+  readonly feed?: Pick<
+    ViewFeed,
+    'position' | 'start' | 'reach' | 'recordAt' | 'tombstoneAt' | 'truncatedTo' | 'watch'
+  >;
   readonly disclosures?: Disclosures;
   readonly peerProof?: Pick<PeerProof, 'ask'>;
   /** Whether the stream has one replica, whose server syncs each request in turn. */
@@ -129,6 +132,7 @@ export class MetadataLog {
       sendGroup: (group) => this.#tryTogether(group),
       mayJoinGroup: ({ groupsLeft }) => groupsLeft > 0 && this.formsGroups,
       isBatch: ({ places }) => needBatch(places),
+      avoidsBatch: ({ places }) => places.length === 1 && this.#sender.isUndisturbed,
       hasOneReplica,
       clock: options.clock,
     });
@@ -580,7 +584,7 @@ function needGuard(places: readonly Place[]): boolean {
   );
 }
 
-/** A message has one expectation, so a guard and an expectation of its own take two. */
+/** A message has one expectation, so a guard and an expectation of its own may take two. */
 function needBatch(places: readonly Place[]): boolean {
   return places.length > 1 || (places[0]?.over !== undefined && needGuard(places));
 }

@@ -113,6 +113,76 @@ describe.each([
     expect(requests()).toEqual(Array(8).fill(1));
   });
 
+  if (servers === 1)
+    describe('a lone conditional write', () => {
+      const isLone = ({ expectedStreamSequence }) => expectedStreamSequence !== undefined;
+
+      /** `send` replaces the write's first try. It gets a function that sends that try. */
+      async function writeAlone(send, condition = holds) {
+        // A node sends batches until a write has shown that no other node is writing.
+        await until(async () => {
+          singles.mockClear();
+          revisions[1] = (await putIfUnchanged(addresses[1], 1)).revision;
+          return (
+            singles.mock.calls.some(([message]) => isLone(message)) &&
+            batches.mock.calls.splice(0).length === 0
+          );
+        });
+        let isSent = false;
+        singles.mockImplementation(function (message, timeoutMs) {
+          const sendTry = () => append.call(this, { ...message, isExpired: undefined }, timeoutMs);
+          if (isSent || !isLone(message)) return sendTry();
+          isSent = true;
+          return send(sendTry);
+        });
+        const outcome = await plane.objects.put(addresses[0], someObject(), { ...unchanged(0), condition });
+        expect(isSent).toBe(true);
+        return outcome;
+      }
+      const revisionNow = async () => (await other.objects.get(addresses[0]))?.revision;
+
+      test('does not replace a record that its view lacks', async () => {
+        let theirs;
+        const outcome = await writeAlone(async (sendTry) => {
+          theirs = await other.objects.put(addresses[0], someObject(), 'any');
+          return sendTry();
+        });
+        expect([outcome.kind, await revisionNow()]).toEqual(['conflict', theirs.revision]);
+      });
+
+      test('succeeds although another key is written first', async () => {
+        const outcome = await writeAlone(async (sendTry) => {
+          await other.objects.put(addresses[2], someObject(), 'any');
+          return sendTry();
+        });
+        expect(outcome).toEqual({ kind: 'committed', revision: await revisionNow() });
+      });
+
+      test('is not repeated if its answer is lost', async () => {
+        let stored;
+        const outcome = await writeAlone(async (sendTry) => {
+          stored = await sendTry();
+          return LOST;
+        });
+        expect(outcome).toEqual({ kind: 'committed', revision: await revisionNow() });
+        if (stored.kind === 'stored') expect(outcome.revision).toBe(stored.sequence);
+      });
+
+      test('cannot be stored after it was given up, even if the stream was too full for a new guard', async () => {
+        let sendLate;
+        const outcome = await writeAlone(
+          async (sendTry) => {
+            sendLate = sendTry;
+            singles.mockResolvedValueOnce({ kind: 'full', reason: 'maximum bytes exceeded' });
+            return LOST;
+          },
+          () => sendLate === undefined,
+        );
+        expect([outcome, await sendLate()]).toEqual([{ kind: 'conflict' }, { kind: 'conflict' }]);
+        expect(await revisionNow()).toBe(revisions[0]);
+      });
+    });
+
   test.each([
     ['plain writes', 1, put],
     ['conditional writes', 1, putIfUnchanged],

@@ -27,6 +27,7 @@ function slowServer({ syncMs = 10, isBatch = false, hasOneReplica = true }) {
     sendGroup: (group) => store(group, BATCH_SYNCS),
     mayJoinGroup: ({ places }) => !places[0].subject.startsWith('alone'),
     isBatch: ({ places }) => isBatch || places[0].subject.startsWith('alone'),
+    avoidsBatch: () => false,
     hasOneReplica: () => hasOneReplica,
     clock,
   });

@@ -35,12 +35,19 @@ function startLog(syncMs, { commitLostAfterMs } = {}) {
       freeMs = Math.max(freeMs, clock.monotonicMs()) + syncs * syncMs;
       clock.after(freeMs - clock.monotonicMs(), () => {
         timer.cancel();
-        const isRefused = ({ subject, expectedSequence }) =>
-          expectedSequence === 0 && stream.tombstones.has(subject);
+        if (stream.hasOtherWriter)
+          stream.stored.push({
+            subject: '$KV.s3._b.2',
+            payload: Buffer.of(),
+            sequence: stream.stored.length + 1,
+          });
+        const isRefused = ({ subject, expectedSequence, expectedStreamSequence = stream.stored.length }) =>
+          (expectedSequence === 0 && stream.tombstones.has(subject)) ||
+          expectedStreamSequence !== stream.stored.length;
         if (messages.some(isRefused)) return resolve({ kind: 'conflict' });
         const sequence = stream.stored.length + 1;
         stream.stored.push(...messages.map((message, at) => ({ ...message, sequence: sequence + at })));
-        model.follow(stream.stored.slice(sequence - 1), stream.stored.length);
+        model.follow(stream.stored.slice(model.feed.position), stream.stored.length);
         return resolve({ kind: 'stored', sequence, duplicate: false });
       });
     });
@@ -92,6 +99,42 @@ const lastOf = (ends) => Math.max(...ends.map(({ atMs }) => atMs));
 test('a lone commit takes one sync, after that of its guard', async () => {
   const { commit, finish } = startLog(20);
   expect(await finish([commit('a')])).toEqual([{ kind: 'committed', atMs: 40 }]);
+});
+
+test('each conditional commit of a lone writer takes one sync', async () => {
+  const { stream, commit, finish } = startLog(20);
+  const write = async () => [
+    await commit('a', 'absent'),
+    await commit('b', 'absent'),
+    await commit('c', 'absent'),
+  ];
+  const [ends] = await finish([write()]);
+  expect(ends).toEqual([40, 60, 80].map((atMs) => ({ kind: 'committed', atMs })));
+  expect(stream.requests).toEqual([1, 1, 1, 1]);
+});
+
+test('conditional commits are batches while another node writes, and single messages afterwards', async () => {
+  const { stream, commit, finish } = startLog(20);
+  const write = async () => {
+    const requests = [];
+    for (const [key, hasOtherWriter] of [false, true, true, true, false, false].entries()) {
+      stream.hasOtherWriter = hasOtherWriter;
+      expect((await commit(key, 'absent')).kind).toBe('committed');
+      requests.push(stream.requests.splice(0));
+    }
+    return requests;
+  };
+  // The first write and the refused one also write a guard.
+  expect(await finish([write()])).toEqual([[[1, 1], [1, 1, 2], [2], [2], [2], [1]]]);
+});
+
+test('each conditional commit of four writers takes one sync', async () => {
+  const { stream, commit, finish } = startLog(20);
+  const write = async (writer) => {
+    for (let round = 0; round < 10; round += 1) await commit(`${writer}-${round}`, 'absent');
+  };
+  await finish(times(4, write));
+  expect(stream.requests).toEqual(Array(41).fill(1));
 });
 
 test.each(['any', 'absent'])(

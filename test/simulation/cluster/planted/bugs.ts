@@ -28,6 +28,8 @@ export const PLANTED_BUGS: Readonly<Record<string, readonly SourceEdit[]>> = {
   'future-marker-is-old': [
     ['src/objects/maintenance/marker-dates.ts', 'nowMs - Math.floor(monotonicMs - this.#newest.seenMs)', '0'],
   ],
+  // A lone conditional record expects only its guard, so it replaces a record that its view lacks.
+  'stream-end-not-expected': [['src/metadata/log/commit-sender.ts', 'expectedStreamSequence: streamEnd', '']],
   ...REVERTED_FIXES,
   ...BLIND_BUGS,
   ...EARLIER_CANARIES,

@@ -42,8 +42,7 @@ const failedPutAs = (outcome: string): SourceEdit =>
 const guardExpects = (sequence: string): SourceEdit => [
   COMMIT_SENDER,
   'const sending = this.send(request, attempt);',
-  `const { feed } = this.#options;
-  if (request.messages.length > 1) request.messages[0].expectedSequence = ${sequence};
+  `if (request.messages.length > 1) request.messages[0].expectedSequence = ${sequence};
   const sending = this.send(request, attempt);`,
 ];
 
