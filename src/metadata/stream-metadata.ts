@@ -256,7 +256,7 @@ export class StreamMetadata {
       read: (subject) => this.#catchUp().then(() => this.#recordAt(subject)),
       readCurrent: (subject) => log.readCurrent(() => this.#recordAt(subject)),
       peek: (subject) => feed.recordAt(subject),
-      lastPartChange: (uploadId) => feed.lastChange(uploadId),
+      uploadFeed: feed,
       catchUp: () => this.#catchUpWritten(),
       list: (keys, scan) => this.#readListed((stored) => scanCurrent(stored, feed.unwritten, keys, scan)),
       listOrCopy: (query) => this.#readListed((stored) => excerptOrPage(stored, feed.unwritten, query)),

@@ -210,6 +210,11 @@ export function uploadIdOfPart(subject: string): string | undefined {
   return subject.startsWith(PARTS) ? subject.split('.').at(-2) : undefined;
 }
 
+/** The id of the upload whose own record or part has this subject. */
+export function uploadIdOf(subject: string): string | undefined {
+  return subject.startsWith(UPLOADS) ? subject.slice(UPLOADS.length).split('.')[1] : uploadIdOfPart(subject);
+}
+
 /** Whether a text is a well-formed upload id. */
 export function isUploadId(text: string): boolean {
   return UPLOAD_ID_PATTERN.test(text);

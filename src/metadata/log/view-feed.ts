@@ -11,7 +11,7 @@ import { PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_RETRY_TIMEOUT_MS, RECENT_OBJECT_RECORDS_BYTES_MAX } from '../../base/core/limits.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
-import { isObjectSubject, isOrphanMarkSubject, uploadIdOfPart } from '../subjects.ts';
+import { isObjectSubject, isOrphanMarkSubject, uploadIdOf } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 import { ViewWriter } from '../view/view-writer.ts';
 import type { Versioned } from '../records/commits.ts';
@@ -65,9 +65,9 @@ export class ViewFeed {
   readonly followers = new Set<BatchFollower>();
   readonly renames = new RecentRenames();
   readonly #view: View;
-  /** By upload id, the last revision of one of its parts; by subject, that of an orphan mark. */
+  /** By upload id, the last revision of the upload or a part; by subject, that of an orphan mark. */
   readonly #lastChanges = new Map<string, number>();
-  /** No part or orphan mark came after this revision, except those in `#lastChanges`. */
+  /** No upload, part or orphan mark came after this revision, except those in `#lastChanges`. */
   #untrackedTo = 0;
   /** By subject, the revisions of the latest tombstones of objects. The view has no rows for them. */
   readonly #tombstones = new LRUCache<string, number>({
@@ -162,7 +162,7 @@ export class ViewFeed {
 
   #track({ subject, sequence, payload }: TailMessage): void {
     if (payload.length === 0 && isObjectSubject(subject)) this.#tombstones.set(subject, sequence);
-    const name = isOrphanMarkSubject(subject) ? subject : uploadIdOfPart(subject);
+    const name = isOrphanMarkSubject(subject) ? subject : uploadIdOf(subject);
     if (name === undefined) return;
     if (this.#lastChanges.size >= TRACKED_CHANGES_MAX) this.#forgetChanges(sequence);
     this.#lastChanges.set(name, sequence);

@@ -9,6 +9,7 @@ import type { ViewTables } from '../rows/view-tables.ts';
 import type { Excerpt } from '../view/listing-excerpt.ts';
 import type { ListPage, ListQuery, Page } from '../view/listing.ts';
 import type { ListedKeys } from '../view/unwritten-rows.ts';
+import type { ViewFeed } from '../log/view-feed.ts';
 import type { View } from '../view/view.ts';
 
 export interface TableParts {
@@ -23,8 +24,8 @@ export interface TableParts {
   readonly readCurrent: TableParts['read'];
   /** The record of a subject as it was last delivered, without a barrier. */
   readonly peek: (subject: string) => Versioned<Buffer> | undefined;
-  /** No part of the upload was delivered after this revision. */
-  readonly lastPartChange: (uploadId: string) => number;
+  /** Tells when an upload or one of its parts last changed, and waits for those rows. */
+  readonly uploadFeed: Pick<ViewFeed, 'lastChange' | 'position' | 'reachWritten'>;
   /**
    * Resolves when the rows of the view hold every commit acknowledged before the call. Throws when it cannot,
    * or is fenced.

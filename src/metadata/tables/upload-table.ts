@@ -32,10 +32,10 @@ import type { TableParts } from './table-parts.ts';
 export type UploadTable = ReturnType<typeof uploadTable>;
 
 export function uploadTable(parts: TableParts) {
-  const { log, view, read, catchUp } = parts;
+  const { log, view, readCurrent, catchUp } = parts;
   /** Absence is proven, as for objects. */
   const get = async (address: UploadAddress): Promise<Versioned<UploadRecord> | undefined> =>
-    isUploadId(address.uploadId) ? decoded(await read(subjectOf(address)), decodeUpload) : undefined;
+    isUploadId(address.uploadId) ? decoded(await readCurrent(subjectOf(address)), decodeUpload) : undefined;
   return {
     get,
 
@@ -92,10 +92,15 @@ export function uploadTable(parts: TableParts) {
     /** Parts with a number above `after`, at most `limit`, after a barrier. */
     parts: async (address: UploadAddress, after: number, limit: number): Promise<PartPage> => {
       if (!isUploadId(address.uploadId)) return { parts: [], truncated: false };
-      await catchUp();
+      await catchUpUpload(parts, address.uploadId);
       return readParts(parts, address, after, limit);
     },
   };
+}
+
+/** Passes a barrier, and waits until the rows of this upload are written. Others may still be in memory. */
+async function catchUpUpload({ log, uploadFeed: feed }: TableParts, uploadId: string): Promise<void> {
+  await feed.reachWritten(await log.readCurrent(() => Math.min(feed.lastChange(uploadId), feed.position)));
 }
 
 function viewedPart(
@@ -138,13 +143,13 @@ async function readParts(
  * read.
  */
 function isUnchanged(
-  { peek, lastPartChange }: TableParts,
+  { peek, uploadFeed }: TableParts,
   address: UploadAddress,
   uploaded: readonly Versioned<PartRecord>[],
 ): boolean {
   const { bucketId, uploadId } = address;
   if (peek(subjectOf(address)) === undefined) return false;
-  const changedAt = lastPartChange(uploadId);
+  const changedAt = uploadFeed.lastChange(uploadId);
   return uploaded.every(
     (part) =>
       changedAt <= (readAt.get(part) ?? -1) ||

@@ -64,6 +64,8 @@ async function explainAbsence(
   object: VersionLocator,
 ): Promise<FoundRecord | Exclude<NotFound, DeleteMarkerFound>> {
   const absent = { kind: object.versionId === undefined ? 'no-such-key' : 'no-such-version' } as const;
+  // The lookup's barrier has passed, so the view knows of a deletion of the bucket that came before it.
+  if (context.metadata.viewedBucket(object.bucket.name)?.record.id === object.bucket.id) return absent;
   const current = await context.metadata.buckets.get(object.bucket.name);
   if (current === undefined) return { kind: 'no-such-bucket' };
   if (current.record.id === object.bucket.id) return absent;

@@ -575,7 +575,7 @@ function withResource(error: S3Error, entry: InFlight): S3Error {
     fields: { ...fields, ...error.fields },
     headers: error.headers,
   });
-  if (error.code === 'NoSuchKey')
+  if (error.code === 'NoSuchKey' && error.fields['Key'] === undefined)
     return new S3Error(error.code, error.message, detail({ Key: entry.key }), error);
   if (error.code === 'NoSuchBucket') {
     return new S3Error(error.code, error.message, detail({ BucketName: entry.bucket }), error);

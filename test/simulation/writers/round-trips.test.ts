@@ -8,6 +8,7 @@ const { Cluster } = await import('./cluster.ts');
 const { StreamClient } = await import('../../../src/net/bus/jetstream/stream-client.ts');
 const { StreamExtent } = await import('../../../src/metadata/log/stream-extent.ts');
 const { ViewFollower } = await import('../../../src/metadata/recovery/view-follower.ts');
+const { ViewWriter } = await import('../../../src/metadata/view/view-writer.ts');
 const { ServiceBench } = await import('../../support/service-bench.ts');
 
 /** Longer than a guard stays usable. */
@@ -91,6 +92,16 @@ function putWithoutBarrier() {
 async function endsWithin(limitMs, request) {
   return Promise.race([request.then(() => true), cluster.time.sleep(limitMs).then(() => false)]);
 }
+
+test(
+  'a read of a missing key passes no second barrier for its bucket',
+  story(async () => {
+    const barriers = jest.spyOn(cluster.nodes[0].metadata.buckets, 'get');
+    const reading = inRequest.run(true, () => service.ask('HeadObject', { Bucket, Key: 'missing' }));
+    await expect(reading).rejects.toMatchObject({ code: 'NoSuchKey' });
+    expect(barriers).not.toHaveBeenCalled();
+  }),
+);
 
 test(
   'occasional PUTs after a burst do not write the guards of the burst again',
@@ -204,5 +215,24 @@ test.each([
     resume();
     await writing;
     expect(isAnswered).toBe(expected);
+  }),
+);
+
+// This test comes last, because the reclaiming of its part revokes the guards.
+test(
+  'the parts of an upload show its last part and its end, and wait for no other row',
+  story(async () => {
+    const [{ metadata }] = cluster.nodes;
+    const object = { Bucket, Key: 'parts' };
+    const { UploadId } = (await service.ask('CreateMultipartUpload', object)).result;
+    const address = { bucketId: metadata.viewedBucket(Bucket).record.id, key: 'parts', uploadId: UploadId };
+    const count = async () => (await metadata.uploads.parts(address, 0, 10)).parts.length;
+    await service.ask('UploadPart', { ...object, UploadId, PartNumber: 1 }, { body: 'part' });
+    expect(await count()).toBe(1);
+    await put();
+    const flushes = jest.spyOn(ViewWriter.prototype, 'flush');
+    expect([await count(), flushes.mock.calls.length]).toEqual([1, 0]);
+    await service.ask('AbortMultipartUpload', { ...object, UploadId });
+    expect(await count()).toBe(0);
   }),
 );
