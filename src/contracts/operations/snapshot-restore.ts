@@ -39,7 +39,13 @@ export const restoreSnapshot = operation('RestoreSnapshot', {
   support: { remark: 'an extension: `POST /bucket?restore-snapshot`' },
   http: 'POST bucket?restore-snapshot',
   action: 's3:SnapshotRestore',
-  errors: [...BUCKET_CHANGE_ERRORS, 'InvalidArgument', 'NoSuchSnapshot', 'ServiceUnavailable'],
+  errors: [
+    ...BUCKET_CHANGE_ERRORS,
+    'InvalidArgument',
+    'InvalidRequest',
+    'NoSuchSnapshot',
+    'ServiceUnavailable',
+  ],
   replyDocument: 'RestoreSnapshotResult',
   request: {
     Bucket: bucket,
@@ -51,6 +57,11 @@ export const restoreSnapshot = operation('RestoreSnapshot', {
       'A later snapshot of the bucket. Keys that were written after it are kept, so it can undo the whole restore.',
     )
       .query('undo-snapshot')
+      .optional(),
+    RevertVolumes: flag(
+      'Allows an earlier `vol-*/config.json`, with which an encrypted Viperblock volume repeats its nonces. Default: such a restore fails with InvalidRequest.',
+    )
+      .query('revert-volumes')
       .optional(),
     EncodingType: encodingType,
     ...paging,

@@ -1,18 +1,16 @@
 // Finds the buckets that hold Viperblock volumes, for the report of a provisional recovery.
 //
-// Viperblock builds its AES-GCM nonces from counters in the object `VOLUME/config.json`. If a recovery brings
-// back an earlier version of that object, the volume uses nonces a second time. The store cannot tell which
+// A recovery may bring back an earlier state of a volume (contracts/viperblock.ts). The store cannot tell which
 // volumes were opened in the lost history, so the report names the buckets.
 
 import type { BucketRecord } from '../../contracts/records.ts';
+import { VOLUME_PREFIX, volumeStateKey } from '../../contracts/viperblock.ts';
 import { NameList } from '../../objects/recovery/name-list.ts';
 import type { FeatureContext } from '../feature.ts';
 import { findingOf, type Finding } from './finding.ts';
 
 type Parts = Pick<FeatureContext, 'metadata' | 'objects'>;
 
-/** Spinifex names every volume so. */
-const VOLUME_PREFIX = 'vol-';
 /** Deleted volumes can leave a prefix without a state object. */
 const VOLUMES_EXAMINED_MAX = 100;
 
@@ -29,6 +27,6 @@ async function hasVolume({ objects }: Parts, bucket: BucketRecord): Promise<bool
     return outcome.kind === 'page' ? outcome.page.entries : [];
   };
   for (const entry of await list(VOLUME_PREFIX, VOLUMES_EXAMINED_MAX))
-    if (entry.kind === 'prefix' && (await list(`${entry.prefix}config.json`, 1)).length > 0) return true;
+    if (entry.kind === 'prefix' && (await list(volumeStateKey(entry.prefix), 1)).length > 0) return true;
   return false;
 }

@@ -31,6 +31,7 @@ import { openSource } from '../snapshot-source.ts';
 import { notRestored } from './not-restored.ts';
 import { keyError, pageToken, positionIn, splitGrowth, withGrowth } from './pages.ts';
 import { restorePermissions } from './restore-permissions.ts';
+import { refuseRevertedVolumes } from './reverted-volumes.ts';
 import { NO_CHARGE } from '../../../metadata/records/charge.ts';
 import type { ChangedKey } from '../../../metadata/snapshots/snapshot-diff.ts';
 
@@ -58,11 +59,10 @@ export async function restoreSnapshot(
   const identity = JSON.stringify([bucket.id, snapshot, undo, prefix, dryRun]);
   const position = positionIn(request.ContinuationToken, identity);
   const start = dryRun ? splitGrowth(position) : { after: position, growth: NO_CHARGE };
+  const compared = { bucketId: bucket.id, from: snapshot, to: undo, prefix };
+  if (request.RevertVolumes !== true) await refuseRevertedVolumes(parts, compared);
   const changes = await parts.snapshots.catalog.changes({
-    bucketId: bucket.id,
-    from: snapshot,
-    to: undo,
-    prefix,
+    ...compared,
     after: start.after,
     limit: request.MaxKeys ?? RESTORE_KEYS_MAX,
   });

@@ -4249,6 +4249,9 @@ type RestoreSnapshotInput struct {
 	// A later snapshot of the bucket. Keys that were written after it are kept, so it can undo the
 	// whole restore.
 	UndoSnapshot string `json:",omitzero"`
+	// Allows an earlier `vol-*/config.json`, with which an encrypted Viperblock volume repeats its
+	// nonces. Default: such a restore fails with InvalidRequest.
+	RevertVolumes *bool `json:",omitzero"`
 	// Asks for URL encoding of names in XML; echoed, applied by the gateway only. Values: url.
 	EncodingType string `json:",omitzero"`
 	// The most keys to process in this call; default 500.

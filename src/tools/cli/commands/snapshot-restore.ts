@@ -62,6 +62,7 @@ export function restore(input: Input<typeof SNAPSHOT>): Promise<number> {
     Bucket: location.bucket,
     Snapshot: args[0] ?? '',
     Prefix: location.key,
+    ...(flags['revert-volumes'] === true && { RevertVolumes: true }),
     EncodingType: 'url' as const,
   };
   const output = input.output(flags.json === true, false);

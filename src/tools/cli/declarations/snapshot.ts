@@ -37,6 +37,7 @@ export const SNAPSHOT = {
         '--dry-run': 'only list what the restore would change',
         '-y, --yes': 'restore without asking for confirmation',
         '--no-undo': 'do not take a snapshot of the present state before the restore',
+        '--revert-volumes': 'also take Viperblock volumes back in time; never attach an encrypted one again',
       },
     },
     schedule: {
