@@ -84,6 +84,8 @@ export class Site {
     // Otherwise the first syncs of the nodes would write the copy.
     await promisify(execFile)('sync', ['-f', runPath(plan)]);
     return Site.#with(plan, run, async (site) => {
+      // The nodes hold their deletions, because their directories are copies.
+      await site.ask(FIRST, 'AdminRecovery', { action: 'accept' });
       for (const node of NODES)
         await until('the first sweep', async () => {
           const { repair } = await site.ask(node, 'AdminMaintenance', {});
