@@ -2,6 +2,7 @@
 
 import { cpSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { stampAsOriginal } from '../../../src/storage/data-directory/rollback-evidence.ts';
 import { documentedSections } from '../documented-commands.ts';
 import type { Machine } from '../machines.ts';
 import { WAIT_MS } from '../recovery/deployment.ts';
@@ -50,11 +51,13 @@ async function recoverAfter(
 
 /**
  * The rollback of a virtual machine preserves the change times of files, which no copy does. Renaming their
- * directory does, so the originals become the snapshot and the node goes on with a copy.
+ * directory does, so the originals become the snapshot and the node goes on with a copy, which is stamped as an
+ * original.
  */
 async function takeVmSnapshot(machine: Machine): Promise<void> {
   renameSync(machine.dataDir, `${machine.dataDir}.snapshot`);
   await machine.run(['cp', '-a', `${machine.dataDir}.snapshot`, machine.dataDir]);
+  await stampAsOriginal({ view: join(machine.nodeDir, 'view') });
 }
 
 function rollBack({ dataDir }: Machine): void {
