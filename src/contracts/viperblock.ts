@@ -1,7 +1,7 @@
 // The keys of a Viperblock volume in a bucket.
 //
-// Viperblock builds its AES-GCM nonces from counters in the state object of the volume. With an earlier version
-// of that object, the volume uses nonces a second time.
+// Viperblock builds its AES-GCM nonces from counters in the state object of the volume. With an earlier
+// version of that object, the volume uses nonces a second time.
 
 /** Spinifex names every volume so. */
 export const VOLUME_PREFIX = 'vol-';

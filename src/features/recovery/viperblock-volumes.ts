@@ -1,7 +1,7 @@
 // Finds the buckets that hold Viperblock volumes, for the report of a provisional recovery.
 //
-// A recovery may bring back an earlier state of a volume (contracts/viperblock.ts). The store cannot tell which
-// volumes were opened in the lost history, so the report names the buckets.
+// A recovery may bring back an earlier state of a volume (contracts/viperblock.ts). The store cannot tell
+// which volumes were opened in the lost history, so the report names the buckets.
 
 import type { BucketRecord } from '../../contracts/records.ts';
 import { VOLUME_PREFIX, volumeStateKey } from '../../contracts/viperblock.ts';

@@ -60,7 +60,7 @@ export async function restoreSnapshot(
   const position = positionIn(request.ContinuationToken, identity);
   const start = dryRun ? splitGrowth(position) : { after: position, growth: NO_CHARGE };
   const compared = { bucketId: bucket.id, from: snapshot, to: undo, prefix };
-  if (request.RevertVolumes !== true) await refuseRevertedVolumes(parts, compared);
+  await refuseRevertedVolumes(parts, compared, request.RevertVolumes);
   const changes = await parts.snapshots.catalog.changes({
     ...compared,
     after: start.after,
