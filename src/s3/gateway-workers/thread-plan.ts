@@ -11,6 +11,8 @@ import { budgetBytesFor, readCacheBytesFor } from '../../net/admission/memory-bu
 
 /** The heap of a worker, and the idle buffers of its pool. */
 const WORKER_BYTES = 160 * MIB;
+/** The main thread keeps more: it has all uploads, and the downloads for which a worker has no room. */
+const WORKERS_BUDGET_SHARE = 1 / 3;
 /** A read cache of the default size grows beyond this only if clients repeat their reads. */
 const READ_CACHE_INITIAL_BYTES = 32 * MIB;
 
@@ -47,8 +49,7 @@ export function threadPlanOf(
   const readers = node.storage !== undefined && s3.directCalls ? workers : 0;
   const cache = { capacityBytes: cacheBytes / (readers + 1), initialBytes: initialBytes / (readers + 1) };
   if (readers === 0) return { workers, main: { cache, budgetBytes }, worker: undefined };
-  // The main thread has all uploads, and the downloads for which a worker has no room.
-  const workerBytes = Math.floor(budgetBytes / 2 / readers);
+  const workerBytes = Math.floor((budgetBytes * WORKERS_BUDGET_SHARE) / readers);
   const main = { cache, budgetBytes: budgetBytes - readers * workerBytes };
   return { workers, main, worker: { cache, budgetBytes: workerBytes } };
 }
