@@ -21,8 +21,13 @@ const ANSWER = '=';
 const FAILURE = '!';
 
 type Methods<M> = { readonly [Name in keyof M]: (message: never) => unknown };
-type Frame = readonly [id: number, method: string, message: unknown];
+/** `bytesAt` is the position in the batch of the bytes that were taken out of the message. */
+type Frame = readonly [id: number, method: string, message: unknown, bytesAt?: number];
 type Batch = readonly [text: string, ...moved: Uint8Array[]];
+
+interface WithBytes {
+  bytes: unknown;
+}
 
 interface Waiter {
   resolve(answer: unknown): void;
@@ -47,8 +52,10 @@ export class Channel<Remote extends Methods<Remote>> {
   serve<Local extends Methods<Local>>(methods: Local): (batch: Batch) => void {
     const byName = methods as unknown as Readonly<Record<string, (message: unknown) => unknown>>;
     return (batch) => {
-      for (const [id, method, sent] of JSON.parse(batch[0]) as Frame[]) {
-        const message = withBytes(sent, batch);
+      for (const [id, method, sent, bytesAt] of JSON.parse(batch[0]) as Frame[]) {
+        // In the text, `undefined` has become `null`.
+        const message = sent ?? undefined;
+        if (bytesAt !== undefined) putBytes(message as WithBytes, batch[bytesAt] as Uint8Array);
         if (method === ANSWER || method === FAILURE) this.#settle(id, method, message);
         else if (id === NO_ANSWER) byName[method]?.(message);
         else void this.#answer(id, () => byName[method]?.(message));
@@ -96,9 +103,12 @@ export class Channel<Remote extends Methods<Remote>> {
 
   #send(id: number, method: string, message: unknown): void {
     if (this.#isClosed) return;
-    if (hasBytes(message) && message.bytes instanceof Uint8Array)
-      message.bytes = this.#moved.push(message.bytes);
-    this.#frames.push(JSON.stringify([id, method, message]));
+    const frame = [id, method, message];
+    if (hasBytes(message) && message.bytes instanceof Uint8Array) {
+      frame.push(this.#moved.push(message.bytes));
+      message.bytes = undefined;
+    }
+    this.#frames.push(JSON.stringify(frame));
     if (this.#frames.length >= BATCH_MESSAGES_MAX) this.#flush();
     else if (!this.#isFlushDue) {
       this.#isFlushDue = true;
@@ -126,17 +136,12 @@ export function movableBytes(lengthBytes: number): Buffer {
   return Buffer.allocUnsafeSlow(lengthBytes);
 }
 
-function hasBytes(message: unknown): message is { bytes: unknown } {
+function hasBytes(message: unknown): message is WithBytes {
   return typeof message === 'object' && message !== null && 'bytes' in message;
 }
 
-/** In the text, `bytes` is a position in the batch, and `undefined` has become `null`. */
-function withBytes(message: unknown, batch: Batch): unknown {
-  if (hasBytes(message) && typeof message.bytes === 'number') {
-    const { buffer, byteOffset, length } = batch[message.bytes] as Uint8Array;
-    message.bytes = Buffer.from(buffer, byteOffset, length);
-  }
-  return message ?? undefined;
+function putBytes(message: WithBytes, { buffer, byteOffset, length }: Uint8Array): void {
+  message.bytes = Buffer.from(buffer, byteOffset, length);
 }
 
 function closedError(): PredastoreError {
