@@ -27,7 +27,8 @@ const NODE = `
   const { gateway, current } = JSON.parse(process.env.PLAN);
   const endpoint = new S3Endpoint({ clock, logger, metrics }, SocketStore.open(process.env, clock, logger));
   const certificate = { current, follow: (take) => take(current) };
-  await endpoint.open({ config: { s3: { trustedProxies: [], httpProxies: [] }, nodes: [] }, node: { gateway }, certificate, ofFeatures: [] });
+  const config = { s3: { trustedProxies: [], httpProxies: [] }, nats: { urls: [] }, nodes: [] };
+  await endpoint.open({ config, node: { gateway }, certificate, ofFeatures: [] });
   console.log('open');
 `;
 const AS_MAIN_PROCESS = 'export SYSTEMD_EXEC_PID=$$ LISTEN_PID=$$; exec "$@"';
