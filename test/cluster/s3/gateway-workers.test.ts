@@ -247,14 +247,6 @@ test("an error of the store that stands for an extension of MinIO becomes the ex
   expect((await wire.send({ method: 'DELETE', path: `/${Bucket}`, headers })).status).toBe(501);
 });
 
-test('a long document reserves its memory on the main thread, and releases it', async () => {
-  const body = Buffer.from(`<Delete>${`<Object><Key>${'k'.repeat(900)}</Key></Object>`.repeat(50)}</Delete>`);
-  const headers = { 'content-md5': createHash('md5').update(body).digest('base64') };
-  const reply = await wire.send({ method: 'POST', path: `/${Bucket}`, query: { delete: '' }, headers, body });
-  expect(reply.status).toBe(200);
-  await untilNothingIsHeld();
-}, 60_000);
-
 test('metrics and the access log count the requests of all threads', async () => {
   const series = 'predastore_s3_requests_total{operation="HeadObject",status="200"}';
   const before = await metric(series);
@@ -277,6 +269,14 @@ test('a revoked key is refused at once on every connection', async () => {
   expect(await outcomes()).toEqual(new Set(['NoSuchKey']));
   await cluster.predastore('key', 'remove', made.access_key_id);
   expect(await outcomes()).toEqual(new Set(['InvalidAccessKeyId']));
+}, 60_000);
+
+test('a long document reserves its memory on the main thread, and releases it', async () => {
+  const body = Buffer.from(`<Delete>${`<Object><Key>${'k'.repeat(900)}</Key></Object>`.repeat(50)}</Delete>`);
+  const headers = { 'content-md5': createHash('md5').update(body).digest('base64') };
+  const reply = await wire.send({ method: 'POST', path: `/${Bucket}`, query: { delete: '' }, headers, body });
+  expect(reply.status).toBe(200);
+  await untilNothingIsHeld();
 }, 60_000);
 
 test('clients that go away release their memory', async () => {
