@@ -30,7 +30,7 @@ export function createGatewayWorkers(
   const logger = root.child({ part: 'gateway' });
   // Without TLS the configuration has already warned that the setting has no effect.
   if (certificate === undefined) return undefined;
-  if (nativeCore === null && config.s3.workers > 0)
+  if (nativeCore === null && (config.s3.workers ?? 0) > 0)
     logger.warn('[s3] workers has no effect without the native core: the main thread serves all requests');
   if (count === 0) return undefined;
   const { transport } = config;

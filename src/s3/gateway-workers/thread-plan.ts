@@ -11,6 +11,10 @@ import { budgetBytesFor, readCacheBytesFor } from '../../net/admission/memory-bu
 
 /** The heap of a worker, and the idle buffers of its pool. */
 const WORKER_BYTES = 160 * MIB;
+/** By default a node has no more than one worker for this much of its memory limit. */
+const MEMORY_PER_WORKER_BYTES = 1024 * MIB;
+/** Further workers have no connections of their own to other nodes. */
+const DEFAULT_WORKERS_MAX = 4;
 /** The main thread keeps more: it has all uploads, and the downloads for which a worker has no room. */
 const WORKERS_BUDGET_SHARE = 1 / 3;
 /** A read cache of the default size grows beyond this only if clients repeat their reads. */
@@ -41,7 +45,7 @@ export function threadPlanOf(
   machine = thisMachine(),
 ): ThreadPlan {
   const canHaveWorkers = node.gateway !== undefined && s3.tls && machine.hasNativeCore;
-  const workers = canHaveWorkers ? s3.workers : 0;
+  const workers = canHaveWorkers ? (s3.workers ?? defaultWorkersOf(machine)) : 0;
   const cacheBytes = readCacheBytesOf(s3, machine.memoryBytes);
   const initialBytes = s3.readCacheBytes ?? READ_CACHE_INITIAL_BYTES;
   const budgetBytes =
@@ -52,6 +56,13 @@ export function threadPlanOf(
   const workerBytes = Math.floor((budgetBytes * WORKERS_BUDGET_SHARE) / readers);
   const main = { cache, budgetBytes: budgetBytes - readers * workerBytes };
   return { workers, main, worker: { cache, budgetBytes: workerBytes } };
+}
+
+/** The other half of the cores is for the main thread, NATS, TLS and Node's pool. */
+function defaultWorkersOf({ cores, memoryBytes }: Machine): number {
+  const count = Math.floor(Math.min(cores / 2, memoryBytes / MEMORY_PER_WORKER_BYTES, DEFAULT_WORKERS_MAX));
+  // A single worker would only become the limit in place of the main thread.
+  return count < 2 ? 0 : count;
 }
 
 function thisMachine(): Machine {

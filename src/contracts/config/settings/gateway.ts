@@ -195,7 +195,7 @@ const SETTINGS = {
   workers: integer('Threads that serve HTTPS on `port`. With 0, the main thread serves it.', {
     min: 0,
     max: 16,
-    default: 0,
+    defaultText: 'two to four from 4 cores and 2 GiB, otherwise none',
   }),
   direct_calls: flag(
     'Pass GET, HEAD, PUT, DELETE and listings to the local node in-process, bypassing NATS.',
@@ -211,7 +211,7 @@ export const S3 = table('The S3 endpoint of every node.', SETTINGS, (fields, sec
   // Spinifex also reads files with [[host]] entries and refuses our settings in them, so its defaults apply.
   const bySpinifex = (key: string): boolean => section.root.has('host') && !section.has(key);
   if (!rest.tls) section.noEffect('min_tls_version', 'tls is false');
-  if (!rest.tls && rest.workers > 0) section.noEffect('workers', 'tls is false');
+  if (!rest.tls && Boolean(rest.workers)) section.noEffect('workers', 'tls is false');
   if (rest.httpProxies.length > 0 && httpPort === undefined)
     section.refuse('http_proxies', 'requires http_port', 'Add http_port, or use trusted_proxies.');
   if (section.has('enable_http2')) section.notices.push('[s3] enable_http2 has no effect in this version');
