@@ -90,6 +90,7 @@ export class CallServer {
   keepReservation(release: Release | undefined): number {
     this.#lastReservation += 1;
     this.#reservations.set(this.#lastReservation, release);
+    if (this.#isClosed) this.endReservation(this.#lastReservation);
     return this.#lastReservation;
   }
 

@@ -17,6 +17,8 @@ const MEMORY_PER_WORKER_BYTES = 1024 * MIB;
 const DEFAULT_WORKERS_MAX = 4;
 /** The main thread keeps more: it has all uploads, and the downloads for which a worker has no room. */
 const WORKERS_BUDGET_SHARE = 1 / 3;
+/** With less, a worker has no room to read ahead, and would send every long body one cell at a time. */
+const WORKER_BUDGET_BYTES_MIN = 16 * MIB;
 /** A read cache of the default size grows beyond this only if clients repeat their reads. */
 const READ_CACHE_INITIAL_BYTES = 32 * MIB;
 
@@ -50,7 +52,8 @@ export function threadPlanOf(
   const initialBytes = s3.readCacheBytes ?? READ_CACHE_INITIAL_BYTES;
   const budgetBytes =
     s3.transferMemoryBytes ?? budgetBytesFor(machine.memoryBytes - cacheBytes - workers * WORKER_BYTES);
-  const readers = node.storage !== undefined && s3.directCalls ? workers : 0;
+  const hasRoom = budgetBytes * WORKERS_BUDGET_SHARE >= workers * WORKER_BUDGET_BYTES_MIN;
+  const readers = node.storage !== undefined && s3.directCalls && hasRoom ? workers : 0;
   const cache = { capacityBytes: cacheBytes / (readers + 1), initialBytes: initialBytes / (readers + 1) };
   if (readers === 0) return { workers, main: { cache, budgetBytes }, worker: undefined };
   const workerBytes = Math.floor((budgetBytes * WORKERS_BUDGET_SHARE) / readers);

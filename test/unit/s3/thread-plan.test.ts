@@ -38,3 +38,9 @@ test('the threads share the configured memory, and the main thread keeps most fo
   expect(main).toMatchObject({ budgetBytes: 400 * MIB, cache: { capacityBytes: 30 * MIB } });
   expect(worker).toMatchObject({ budgetBytes: 100 * MIB, cache: { capacityBytes: 30 * MIB } });
 });
+
+test('workers leave all reads to the main thread if their share has no room for one at full speed', () => {
+  const { workers, main, worker } = planOf('transfer_memory_mib = 128\nread_cache_mib = 90');
+  expect([workers, worker]).toEqual([4, undefined]);
+  expect(main).toMatchObject({ budgetBytes: 128 * MIB, cache: { capacityBytes: 90 * MIB } });
+});
