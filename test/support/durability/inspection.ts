@@ -8,7 +8,7 @@ import { predecessorOf, StoredRecords, type Holder, type Records } from './store
 import type { Disk, ShardCopy } from './stored-shards.ts';
 import { blobOf, type Blob, type Domains } from './survival.ts';
 
-export interface CollectedBytes {
+export interface HeldBytes {
   readonly holder: Holder;
   readonly blobs: readonly Blob[];
 }
@@ -26,7 +26,7 @@ export interface Inspection {
   readonly domains: Domains;
   /** The shards on their disks, by write. */
   readonly copies: ReadonlyMap<string, readonly ShardCopy[]>;
-  readonly objects: readonly CollectedBytes[];
+  readonly objects: readonly HeldBytes[];
 }
 
 const NONE: readonly ShardCopy[] = [];

@@ -12,7 +12,7 @@
 import type { BlobRecord, ObjectRecord } from '../../../src/contracts/records.ts';
 import type { ClassHistory } from './class-history.ts';
 import type { DeclaredFaults } from './declared-faults.ts';
-import { areSame, hasLeft, type CollectedBytes, type Inspection } from './inspection.ts';
+import { areSame, hasLeft, type HeldBytes, type Inspection } from './inspection.ts';
 import type { ShardHistory } from './shard-history.ts';
 import type { Holder } from './stored-records.ts';
 import { blobOf, blobText, holderText, survivalAt, UNITS, type Blob, type Shard } from './survival.ts';
@@ -55,7 +55,7 @@ class ProtectionCheck {
     this.#at = comparison;
   }
 
-  problemsOf({ holder, blobs }: CollectedBytes, old: CollectedBytes | undefined): readonly string[] {
+  problemsOf({ holder, blobs }: HeldBytes, old: HeldBytes | undefined): readonly string[] {
     const continued = old !== undefined && this.#hasBytesOf(old.holder, holder) ? old : undefined;
     let end = 0;
     return blobs.flatMap((blob) => {
@@ -71,7 +71,7 @@ class ProtectionCheck {
     });
   }
 
-  classProblemsOf({ holder }: CollectedBytes, old: CollectedBytes | undefined): readonly string[] {
+  classProblemsOf({ holder }: HeldBytes, old: HeldBytes | undefined): readonly string[] {
     const { classes, history, isRestored } = this.#at;
     if (!isRestored || old === undefined || !continues(old.holder.record, holder.record)) return [];
     const [was, now] = [old.holder, holder].map(({ storageClass }) => classes.current(storageClass)?.m ?? 0);

@@ -7,7 +7,7 @@
 import type { ReplyOf } from '../../../src/contracts/operations.ts';
 import type { ClassHistory } from './class-history.ts';
 import { mustBeKnown, type DeclaredFaults } from './declared-faults.ts';
-import type { CollectedBytes, Inspection } from './inspection.ts';
+import type { HeldBytes, Inspection } from './inspection.ts';
 import type { ShardHistory } from './shard-history.ts';
 import { blobText, failuresSurvived, holderText, type Blob, type Shard } from './survival.ts';
 
@@ -155,19 +155,19 @@ class VerdictCheck {
     return [`counts ${health.lost_objects} lost objects, but the disks have enough shards of every object`];
   }
 
-  #objectsOlderThan(ageMs: number): readonly CollectedBytes[] {
+  #objectsOlderThan(ageMs: number): readonly HeldBytes[] {
     const { inspection, history } = this.#evidence;
     const limitMs = this.#verdict.askedAtMs - ageMs;
     return inspection.objects.filter(({ holder }) => history.unchangedSinceMs(holder) <= limitMs);
   }
 
-  #weakBlobs(objects: readonly CollectedBytes[], isWeak: (blob: Blob) => boolean): readonly string[] {
+  #weakBlobs(objects: readonly HeldBytes[], isWeak: (blob: Blob) => boolean): readonly string[] {
     return objects.flatMap(({ holder, blobs }) =>
       blobs.filter(isWeak).map((blob) => `${holderText(holder)} has ${blobText(blob)}`),
     );
   }
 
-  #intolerant(objects: readonly CollectedBytes[], failures: number): readonly string[] {
+  #intolerant(objects: readonly HeldBytes[], failures: number): readonly string[] {
     const { downNodes } = this.#verdict;
     if (failures === 0) return [];
     const weak = this.#weakBlobs(objects, (blob) => {

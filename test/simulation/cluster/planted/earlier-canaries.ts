@@ -233,7 +233,7 @@ const METADATA: Bugs = {
   'guard-not-expected': [guardExpects('undefined')],
   // A commit that began before the first truncation is sent without a guard or a check.
   'no-guard-before-truncation': [
-    guardExpects('feed.truncatedTo > 0 ? revision : undefined'),
+    guardExpects('this.#options.feed.truncatedTo > 0 ? revision : undefined'),
     [
       METADATA_LOG,
       'this.#areAsExpected(places)',
