@@ -5,7 +5,8 @@
 //     if its zero value differs from its absence.
 //  2. The name of a type follows from its member's name, so a new operation renames nothing. If two different
 //     structures get one name, the generator fails and asks for an entry in TYPE_NAMES.
-//  3. What release 0.8.0 declared by hand keeps its types, and stays comparable if it was.
+//  3. What release 0.8.0 declared by hand keeps its types, except for the conditions of writes, and stays
+//     comparable if it was.
 
 import type { AnyShape, JsonSchema } from '../../src/contracts/shape.ts';
 
@@ -106,8 +107,8 @@ const ZERO_IS_ABSENT = new Set([
 const EMPTY_IS_A_VALUE =
   /^((Lifecycle|Replication)Rule\w*\.Prefix|Redirect\.ReplaceKey\w+|Condition\.KeyPrefixEquals|UpdateRoleInput\.Description)$/;
 
-/** Programs for release 0.9.0 use these as strings, so they cannot become pointers. */
-const CONDITION = /If(None)?Match$|^ObjectIdentifier\.ETag$/;
+/** The conditions of writes and deletions. An ETag that the program has lost must not remove one. */
+const WRITE_CONDITION = /^(?!(Get|Head)Object).*If(None)?Match$|^ObjectIdentifier\.ETag$/;
 
 /** The `Date` of a lifecycle rule stays text, because the node returns it in any form that it was given. */
 const TIME =
@@ -134,7 +135,7 @@ export class GoTypes {
       return {
         name,
         type: FIELD_TYPES[`${parent}.${member}`] ?? pointer + this.#typeOf(site, shape),
-        about: aboutOf(shape.schema, isSent && CONDITION.test(`${parent}.${member}`)),
+        about: aboutOf(shape.schema, isSent && WRITE_CONDITION.test(`${parent}.${member}`)),
         ...(name !== member && { jsonName: member }),
         omitsZero: isSent && !shape.needed,
       };
@@ -172,7 +173,8 @@ function layoutOf(fields: readonly GoField[]): string {
 function needsPointer({ parent, member, isSent }: Site, { schema, parts }: AnyShape): boolean {
   if (parts.members !== undefined) return true;
   if (!isSent || SMALL_NUMBER.test(member) || ZERO_IS_ABSENT.has(member)) return false;
-  if (schema['type'] === 'string') return EMPTY_IS_A_VALUE.test(`${parent}.${member}`);
+  if (schema['type'] === 'string')
+    return [EMPTY_IS_A_VALUE, WRITE_CONDITION].some((names) => names.test(`${parent}.${member}`));
   return schema['type'] === 'boolean' || Number(schema['minimum']) <= 0;
 }
 
@@ -198,6 +200,6 @@ function plainTypeOf(site: Site, schema: JsonSchema): string {
 function aboutOf(schema: JsonSchema, isCondition: boolean): string | undefined {
   const values = schema['enum'] as readonly string[] | undefined;
   const sentences = [schema['description'] as string | undefined, values && `Values: ${values.join(', ')}.`];
-  if (isCondition) sentences.push('An empty string means no condition, so pass Required(etag).');
+  if (isCondition) sentences.push('Nil means no condition, and an empty string is refused.');
   return sentences.filter((sentence) => sentence !== undefined).join(' ') || undefined;
 }

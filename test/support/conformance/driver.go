@@ -312,10 +312,6 @@ func fill(target reflect.Value, value any) (err error) {
 			if !field.IsValid() {
 				return fmt.Errorf("%s has no field %s", target.Type(), name)
 			}
-			if member == "" && strings.HasSuffix(name, "Match") {
-				field.SetString(predastore.Required(""))
-				continue
-			}
 			err = errors.Join(err, fill(field, member))
 		}
 	default:

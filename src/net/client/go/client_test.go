@@ -95,10 +95,14 @@ func TestRefusals(t *testing.T) {
 	b, ctx := sharedBucket(t), t.Context()
 	b.put("k", nil)
 	for _, body := range []io.Reader{nil, bytes.NewReader(randomBytes(mib)), unseekable(randomBytes(6 * mib))} {
-		_, err := b.PutObject(ctx, &PutObjectInput{Bucket: b.name, Key: "k", Body: body, IfNoneMatch: "*"})
+		_, err := b.PutObject(ctx, &PutObjectInput{Bucket: b.name, Key: "k", Body: body, IfNoneMatch: Ptr("*")})
 		expectEqual(t, expectCode(t, err, "PreconditionFailed").OutcomeUnknown, false)
 	}
-	_, err := b.PutObject(ctx, &PutObjectInput{Bucket: "absent", Key: "k", Body: bytes.NewReader(randomBytes(mib))})
+	_, err := b.DeleteObject(ctx, &DeleteObjectInput{Bucket: b.name, Key: "k", IfMatch: Ptr("")})
+	expectCode(t, err, "ValidationError")
+	_, err = b.DeleteObjects(ctx, &DeleteObjectsInput{Bucket: b.name, Delete: Delete{Objects: []ObjectIdentifier{{Key: "k", ETag: Ptr("")}}}})
+	expectCode(t, err, "ValidationError")
+	_, err = b.PutObject(ctx, &PutObjectInput{Bucket: "absent", Key: "k", Body: bytes.NewReader(randomBytes(mib))})
 	expectCode(t, err, "NoSuchBucket")
 	_, err = b.PutObject(ctx, &PutObjectInput{Bucket: b.name, Key: "\xff"})
 	expectCode(t, err, "ValidationError")

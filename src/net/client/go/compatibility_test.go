@@ -1,4 +1,5 @@
 // Uses what release 0.9.0 declared by hand, and its types for objects, exactly. It only has to compile.
+// The one difference is that the conditions of writes and deletions are pointers.
 
 package predastore
 
@@ -57,7 +58,8 @@ func _(warnings Warnings, put PutObjectOutput, get GetObjectOutput, part UploadP
 func _(in PutObjectInput, out PutObjectOutput) {
 	each[string](&in.Bucket, &in.Key, &in.IdempotencyKey, &in.ContentType, &in.CacheControl, &in.ContentDisposition)
 	each[string](&in.ContentEncoding, &in.ACL, &in.Tagging, &in.ServerSideEncryption, &in.SSEKMSKeyId)
-	each[string](&in.IfMatch, &in.IfNoneMatch, &out.ETag, &out.VersionId)
+	each[string](&out.ETag, &out.VersionId)
+	each[*string](&in.IfMatch, &in.IfNoneMatch)
 	each[io.Reader](&in.Body)
 	each[int64](&in.ContentLength)
 	each[map[string]string](&in.Metadata)
@@ -79,7 +81,8 @@ func _(in HeadObjectInput, out GetObjectOutput) {
 }
 
 func _(in DeleteObjectInput, out DeleteObjectOutput) {
-	each[string](&in.Bucket, &in.Key, &in.VersionId, &in.IfMatch, &in.IdempotencyKey, &out.VersionId)
+	each[string](&in.Bucket, &in.Key, &in.VersionId, &in.IdempotencyKey, &out.VersionId)
+	each[*string](&in.IfMatch)
 	each[bool](&out.DeleteMarker)
 	canBeCompared[DeleteObjectInput]()
 	canBeCompared[DeleteObjectOutput]()

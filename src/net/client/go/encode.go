@@ -118,6 +118,10 @@ func (r *request) problemInFields(value reflect.Value, fields []field) string {
 		if f.name == "ClientToken" && !f.isOmitted && member.Kind() == reflect.String {
 			r.hasClientToken = true
 		}
+		// The node refuses this too, but in a multipart upload only after the last part.
+		if !f.isOmitted && strings.HasSuffix(f.name, "Match") && member.Kind() == reflect.Pointer && member.Elem().IsZero() {
+			return "." + f.name + " is empty: give it an ETag, or use nil for no condition"
+		}
 		if f.name == "IdempotencyKey" && f.isOmitted && member.Kind() == reflect.String {
 			r.idempotencyKey = member.String()
 		} else if !f.isOmitted {

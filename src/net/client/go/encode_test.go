@@ -29,6 +29,8 @@ func TestAnInputThatJSONWouldDropOrChangeIsRefused(t *testing.T) {
 		`input["Body"] is a reader`:             members{"Body": strings.NewReader("new")},
 		"input.Data is a reader":                struct{ Data io.Reader }{strings.NewReader("new")},
 		"input.ContentLength would not be sent": PutObjectInput{ContentLength: 3},
+		"input.IfMatch is empty":                PutObjectInput{IfMatch: Ptr("")},
+		"input.CopySourceIfNoneMatch is empty":  CopyObjectInput{CopySourceIfNoneMatch: Ptr("")},
 		"input.ifMatch would not be sent":       struct{ Key, ifMatch string }{"k", "etag"},
 		"input.StorageClass would not be sent": struct {
 			PutObjectInput

@@ -357,12 +357,12 @@ type CompleteMultipartUploadInput struct {
 	PutObjectParameters string `json:",omitzero"`
 	// With PutObjectParameters: the SHA-256 of the whole body, base64.
 	PutObjectSHA256 string `json:",omitzero"`
-	// One entity tag, a list of them, or `*`; quoted or bare. An empty string means no condition, so
-	// pass Required(etag).
-	IfMatch string `json:",omitzero"`
-	// One entity tag, a list of them, or `*`; quoted or bare. An empty string means no condition, so
-	// pass Required(etag).
-	IfNoneMatch string `json:",omitzero"`
+	// One entity tag, a list of them, or `*`; quoted or bare. Nil means no condition, and an empty
+	// string is refused.
+	IfMatch *string `json:",omitzero"`
+	// One entity tag, a list of them, or `*`; quoted or bare. Nil means no condition, and an empty
+	// string is refused.
+	IfNoneMatch *string `json:",omitzero"`
 	// `AES256`, for a customer key (SSE-C).
 	SSECustomerAlgorithm string `json:",omitzero"`
 	// The key: 32 bytes in base64. Send it only over encrypted connections.
@@ -493,12 +493,12 @@ type CopyObjectInput struct {
 	RequestPayer string `json:",omitzero"`
 	// `bucket/key` or `/bucket/key`, percent-encoded; `?versionId=null` is allowed.
 	CopySource string
-	// For the source: one entity tag, a list of them, or `*`; quoted or bare. An empty string means no
-	// condition, so pass Required(etag).
-	CopySourceIfMatch string `json:",omitzero"`
-	// For the source: one entity tag, a list of them, or `*`; quoted or bare. An empty string means no
-	// condition, so pass Required(etag).
-	CopySourceIfNoneMatch string `json:",omitzero"`
+	// For the source: one entity tag, a list of them, or `*`; quoted or bare. Nil means no condition,
+	// and an empty string is refused.
+	CopySourceIfMatch *string `json:",omitzero"`
+	// For the source: one entity tag, a list of them, or `*`; quoted or bare. Nil means no condition,
+	// and an empty string is refused.
+	CopySourceIfNoneMatch *string `json:",omitzero"`
 	// Of the source: HTTP date or ISO 8601.
 	CopySourceIfModifiedSince time.Time `json:",omitzero"`
 	// Of the source: HTTP date or ISO 8601.
@@ -574,12 +574,12 @@ type CopyObjectInput struct {
 	// Checksum algorithm of the copy; computed if the source uses another. Values: CRC32, CRC32C,
 	// CRC64NVME, SHA1, SHA256, SHA512, MD5, XXHASH64, XXHASH3, XXHASH128.
 	ChecksumAlgorithm string `json:",omitzero"`
-	// One entity tag, a list of them, or `*`; quoted or bare. An empty string means no condition, so
-	// pass Required(etag).
-	IfMatch string `json:",omitzero"`
-	// One entity tag, a list of them, or `*`; quoted or bare. An empty string means no condition, so
-	// pass Required(etag).
-	IfNoneMatch string `json:",omitzero"`
+	// One entity tag, a list of them, or `*`; quoted or bare. Nil means no condition, and an empty
+	// string is refused.
+	IfMatch *string `json:",omitzero"`
+	// One entity tag, a list of them, or `*`; quoted or bare. Nil means no condition, and an empty
+	// string is refused.
+	IfNoneMatch *string `json:",omitzero"`
 	// COPY (default) takes the tags of the source, REPLACE those of Tagging. Values: COPY, REPLACE.
 	TaggingDirective string `json:",omitzero"`
 	// IdempotencyKey makes the write run at most once in an hour, and lets the client retry it.
@@ -1145,9 +1145,9 @@ type DeleteObjectInput struct {
 	// Keeps the given time and ETag without making a replica. Only `current` has no ReplicaVersionId.
 	// Values: current, version, null-version.
 	ImportedAs string `json:",omitzero"`
-	// One entity tag, a list of them, or `*`; quoted or bare. An empty string means no condition, so
-	// pass Required(etag).
-	IfMatch string `json:",omitzero"`
+	// One entity tag, a list of them, or `*`; quoted or bare. Nil means no condition, and an empty
+	// string is refused.
+	IfMatch *string `json:",omitzero"`
 	// The version to delete permanently. Absent: the current one; a versioned bucket adds a delete
 	// marker.
 	VersionId string `json:",omitzero"`
@@ -1865,11 +1865,9 @@ type GetObjectInput struct {
 	// The bytes to read, in the form of the HTTP header: `bytes=0-99`. Several or malformed ranges are
 	// ignored.
 	Range string `json:",omitzero"`
-	// One entity tag, a list of them, or `*`; quoted or bare. An empty string means no condition, so
-	// pass Required(etag).
+	// One entity tag, a list of them, or `*`; quoted or bare.
 	IfMatch string `json:",omitzero"`
-	// One entity tag, a list of them, or `*`; quoted or bare. An empty string means no condition, so
-	// pass Required(etag).
+	// One entity tag, a list of them, or `*`; quoted or bare.
 	IfNoneMatch string `json:",omitzero"`
 	// HTTP date or ISO 8601.
 	IfModifiedSince time.Time `json:",omitzero"`
@@ -3156,9 +3154,9 @@ type ObjectEncryption struct {
 type ObjectIdentifier struct {
 	// Object key; at most 1024 bytes of UTF-8, else KeyTooLongError.
 	Key string
-	// Deletes only this one; as IfMatch of DeleteObject. An empty string means no condition, so pass
-	// Required(etag).
-	ETag string `json:",omitzero"`
+	// Deletes only this one; as IfMatch of DeleteObject. Nil means no condition, and an empty string is
+	// refused.
+	ETag *string `json:",omitzero"`
 	// Version to delete permanently.
 	VersionId string `json:",omitzero"`
 	// Delete only if last modified at this time.
@@ -3759,12 +3757,12 @@ type PutObjectInput struct {
 	SSECustomerKey string `json:",omitzero"`
 	// Base64 of the MD5 of the key.
 	SSECustomerKeyMD5 string `json:",omitzero"`
-	// One entity tag, a list of them, or `*`; quoted or bare. An empty string means no condition, so
-	// pass Required(etag).
-	IfMatch string `json:",omitzero"`
-	// One entity tag, a list of them, or `*`; quoted or bare. An empty string means no condition, so
-	// pass Required(etag).
-	IfNoneMatch string `json:",omitzero"`
+	// One entity tag, a list of them, or `*`; quoted or bare. Nil means no condition, and an empty
+	// string is refused.
+	IfMatch *string `json:",omitzero"`
+	// One entity tag, a list of them, or `*`; quoted or bare. Nil means no condition, and an empty
+	// string is refused.
+	IfNoneMatch *string `json:",omitzero"`
 	// With a CRC64NVME checksum and no ContentMD5, allows an ETag of that checksum and the length, 16
 	// hex digits each. GetObject then sets ContentRange for the whole object too.
 	SkipMD5 bool `json:",omitzero"`
@@ -4080,22 +4078,21 @@ type RenameObjectInput struct {
 	RequestPayer string `json:",omitzero"`
 	// The old name: `bucket/key` or `key`, percent-encoded; a plus is a space.
 	RenameSource string
-	// One entity tag, a list of them, or `*`; quoted or bare. An empty string means no condition, so
-	// pass Required(etag).
-	DestinationIfMatch string `json:",omitzero"`
-	// `*`: only if no object has the new name. An empty string means no condition, so pass
-	// Required(etag).
-	DestinationIfNoneMatch string `json:",omitzero"`
+	// One entity tag, a list of them, or `*`; quoted or bare. Nil means no condition, and an empty
+	// string is refused.
+	DestinationIfMatch *string `json:",omitzero"`
+	// `*`: only if no object has the new name. Nil means no condition, and an empty string is refused.
+	DestinationIfNoneMatch *string `json:",omitzero"`
 	// HTTP date or ISO 8601.
 	DestinationIfModifiedSince time.Time `json:",omitzero"`
 	// HTTP date or ISO 8601.
 	DestinationIfUnmodifiedSince time.Time `json:",omitzero"`
-	// For the source: one entity tag, a list of them, or `*`; quoted or bare. An empty string means no
-	// condition, so pass Required(etag).
-	SourceIfMatch string `json:",omitzero"`
-	// For the source: one entity tag, a list of them, or `*`; quoted or bare. An empty string means no
-	// condition, so pass Required(etag).
-	SourceIfNoneMatch string `json:",omitzero"`
+	// For the source: one entity tag, a list of them, or `*`; quoted or bare. Nil means no condition,
+	// and an empty string is refused.
+	SourceIfMatch *string `json:",omitzero"`
+	// For the source: one entity tag, a list of them, or `*`; quoted or bare. Nil means no condition,
+	// and an empty string is refused.
+	SourceIfNoneMatch *string `json:",omitzero"`
 	// HTTP date or ISO 8601.
 	SourceIfModifiedSince time.Time `json:",omitzero"`
 	// HTTP date or ISO 8601.
@@ -4770,12 +4767,12 @@ type UploadPartCopyInput struct {
 	PartNumber int
 	// `bucket/key` or `/bucket/key`, percent-encoded; `?versionId=null` is allowed.
 	CopySource string
-	// For the source: one entity tag, a list of them, or `*`; quoted or bare. An empty string means no
-	// condition, so pass Required(etag).
-	CopySourceIfMatch string `json:",omitzero"`
-	// For the source: one entity tag, a list of them, or `*`; quoted or bare. An empty string means no
-	// condition, so pass Required(etag).
-	CopySourceIfNoneMatch string `json:",omitzero"`
+	// For the source: one entity tag, a list of them, or `*`; quoted or bare. Nil means no condition,
+	// and an empty string is refused.
+	CopySourceIfMatch *string `json:",omitzero"`
+	// For the source: one entity tag, a list of them, or `*`; quoted or bare. Nil means no condition,
+	// and an empty string is refused.
+	CopySourceIfNoneMatch *string `json:",omitzero"`
 	// Of the source: HTTP date or ISO 8601.
 	CopySourceIfModifiedSince time.Time `json:",omitzero"`
 	// Of the source: HTTP date or ISO 8601.

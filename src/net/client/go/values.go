@@ -1,10 +1,9 @@
-// Builds the values of input fields: those that must not be empty, and those that S3 encodes as text or as
-// a list. A function that gets a wrong argument returns a value that every call refuses with ValidationError.
+// Builds the values of input fields that S3 encodes as text or as a list. A function that gets a wrong
+// argument returns a value that every call refuses with ValidationError.
 
 package predastore
 
 import (
-	"cmp"
 	"maps"
 	"net/url"
 	"slices"
@@ -13,11 +12,6 @@ import (
 
 // refusedPrefix precedes the reason in a refused value. It is not UTF-8, so no valid input has it.
 const refusedPrefix = "\xffrefused:"
-
-// Required returns value, and makes the call fail if that is empty. Go cannot tell an empty string from
-// a field that was not set, so write IfMatch: Required(etag). With a lost ETag, the call would otherwise
-// have no condition. The same holds for a VersionId.
-func Required(value string) string { return cmp.Or(value, refusedPrefix+" is required, but empty") }
 
 // CopySource returns the CopySource of CopyObject and UploadPartCopy.
 func CopySource(bucket, key string) string {

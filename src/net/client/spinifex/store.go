@@ -91,9 +91,10 @@ func (s *ConditionalStore[C]) PutObjectIf(ctx context.Context, input *s3.PutObje
 		return nil, awserr.New(request.InvalidParameterErrCode, "Set either IfMatch or IfNoneMatch", nil)
 	}
 	put := func(ctx context.Context, input *predastore.PutObjectInput) (*predastore.PutObjectOutput, error) {
-		input.IfMatch = wanted.IfMatch
 		if wanted.IfNoneMatch {
-			input.IfNoneMatch = "*"
+			input.IfNoneMatch = predastore.Ptr("*")
+		} else {
+			input.IfMatch = &wanted.IfMatch
 		}
 		return s.client.PutObject(ctx, input)
 	}
