@@ -41,6 +41,7 @@ const TYPE_NAMES: Readonly<Record<string, string>> = {
   DeleteMarkers: 'DeleteMarkerEntry',
   'DeleteObjectsOutput.Errors': 'DeleteError',
   'DiffSnapshotsOutput.Changes': 'SnapshotChange',
+  'ForkBucketOutput.Errors': 'ForkError',
   'GetBucketLifecycleConfigurationOutput.Rules': 'LifecycleRule',
   'LambdaFunctionConfiguration.Filter': 'NotificationFilter',
   'LifecycleConfiguration.Rules': 'LifecycleRule',

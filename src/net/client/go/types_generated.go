@@ -1376,16 +1376,6 @@ type EncryptionConfiguration struct {
 	ReplicaKmsKeyID string `json:",omitzero"`
 }
 
-// Error is an item of ForkBucketOutput.Errors.
-type Error struct {
-	// Object key; at most 1024 bytes of UTF-8, else KeyTooLongError.
-	Key string
-	// S3 error code.
-	Code string
-	// The cause.
-	Message string
-}
-
 // ErrorDocument is WebsiteConfiguration.ErrorDocument.
 type ErrorDocument struct {
 	// Key.
@@ -1479,7 +1469,7 @@ type ForkBucketOutput struct {
 	WasComplete bool
 	// Keys that this call has left out, because their objects are lost. Over HTTP they are always
 	// percent-encoded. Absent: none.
-	Errors []Error
+	Errors []ForkError
 	// Lost objects that all calls have left out so far. Absent: none.
 	Lost int64
 	// `not-needed`: no schedule took the snapshot. `ends-early`: holds have delayed its deletion almost
@@ -1490,6 +1480,16 @@ type ForkBucketOutput struct {
 	EncodingType string
 	// Send it with the next call. Absent: the work is complete.
 	ContinuationToken string
+}
+
+// ForkError is an item of ForkBucketOutput.Errors.
+type ForkError struct {
+	// Object key; at most 1024 bytes of UTF-8, else KeyTooLongError.
+	Key string
+	// S3 error code.
+	Code string
+	// The cause.
+	Message string
 }
 
 // GetAccessKeyLastUsedInput is the input of GetAccessKeyLastUsed.
