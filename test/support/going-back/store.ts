@@ -141,9 +141,9 @@ export class Site {
   }
 
   /** Installs the rule of the guide for the site with this name. */
-  replicate(Bucket: string, name: string) {
+  replicate(Bucket: string, name: string, destination = Bucket) {
     const block = documentedSections('replication.md').get('Set up')!.at(-1)!;
-    const rule = /'(\{.*\})'/s.exec(block)![1]!.replace(':centre::photos', `:${name}::${Bucket}`);
+    const rule = /'(\{.*\})'/s.exec(block)![1]!.replace(':centre::photos', `:${name}::${destination}`);
     return this.call('PutBucketReplication', { Bucket, ReplicationConfiguration: JSON.parse(rule) });
   }
 }
