@@ -88,6 +88,10 @@ export const adminRecovery = operation('AdminRecovery', {
           ['idle', 'replica', 'partial'],
           'Why it is not taken for a lost object. `partial`: its parts do not show that they are all there. Such an upload does not block `accept`.',
         ).optional(),
+        abort_date: text(
+          64,
+          'Only from a node of 0.9.0: from when its lifecycle rules may abort it, once the recovery is accepted.',
+        ).optional(),
       }),
       'For `uploads`: those that were open at the last recovery and have parts. No lifecycle rule aborts them. Empty after the last one.',
     ).optional(),

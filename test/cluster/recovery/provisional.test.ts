@@ -62,7 +62,7 @@ afterAll(() => machines.close());
 test('a recovery from an intact stream needs acceptance too, because no peer proves the stream current', async () => {
   await recoverWithout('view');
   expect(await report()).not.toContain('No recovery awaits acceptance');
-  await first.json('recovery', 'accept', '--yes');
+  expect(await first.json('recovery', 'accept', '--yes')).toMatchObject({ expiring_uploads: [] });
   expect(await report()).toBe('No recovery awaits acceptance.\n');
 });
 

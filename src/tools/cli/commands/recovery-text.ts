@@ -196,6 +196,9 @@ export function uploadLine(upload: Upload, remark: string | undefined): string {
     `${bytesText(upload.size)} in ${counted(upload.parts, 'part')}`,
     ...(upload.last_part === undefined ? [] : [`last part ${toSeconds(upload.last_part)}`]),
     ...(upload.locked ? ['locked'] : []),
+    ...(upload.abort_date === undefined
+      ? []
+      : [`a node of 0.9.0 aborts it from ${toSeconds(upload.abort_date)}`]),
     ...(remark === undefined ? [] : [remark]),
   ];
   return `${upload.upload_id}  ${upload.bucket} ${JSON.stringify(upload.key)}  ${notes.join('; ')}`;

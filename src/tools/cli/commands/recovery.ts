@@ -204,8 +204,9 @@ async function accept(cluster: Cluster, flags: Flags): Promise<Outcome> {
   await Promise.all(nodes.map((node) => calls.ask(node, 'AdminMaintenance', { start: 'copies' })));
   const silent = answers.flatMap(({ node, kind }) => (kind === 'silent' ? node : []));
   const later = `No answer came from ${nodeList(silent)}. When such a node is back, "predastore status" says what it still holds.`;
+  const expiring = open.filter((one) => one.abort_date !== undefined);
   return {
-    json: { accepted: true, silent_nodes: silent, left_open: open },
+    json: { accepted: true, silent_nodes: silent, left_open: open, expiring_uploads: expiring },
     lines: ['The recovery is accepted.', ...(silent.length > 0 ? [later] : []), ...leftOpenLines(open)],
   };
 }
