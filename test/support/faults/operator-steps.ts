@@ -108,6 +108,7 @@ async function restoreCluster(context: StepContext): Promise<void> {
     const shown = differences.slice(0, DIFFERENCES_SHOWN).join('\n');
     throw new Error(`node ${each} differs from the backup in ${differences.length} entries:\n${shown}`);
   }
+  await operator.acceptCopies();
   clients.start();
 }
 

@@ -152,6 +152,15 @@ export class Operator {
     return this.#until(`predastore node accept ${node}`, look, []);
   }
 
+  /** Ends the hold of deletions with which the nodes start if all their directories are copies. */
+  acceptCopies(): Promise<void> {
+    const look = async (): Promise<string | undefined> => {
+      const { isOk, text } = await this.cluster.predastore('recovery', 'accept', '--yes');
+      return isOk ? undefined : text;
+    };
+    return this.#until('predastore recovery accept', look);
+  }
+
   /** Gives a stopped node an empty data directory. */
   async replaceNode(node: number): Promise<void> {
     await this.moveAside(node, this.cluster.dataOf(node).path);
