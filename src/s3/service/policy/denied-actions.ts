@@ -67,11 +67,12 @@ async function isDeniedIn(
   const { caller, identity, access } = refusal;
   const isOwn = caller.accountId === bucket.account;
   if (isOwn && identity === undefined) return false;
-  const policies = [...(isOwn ? (identity ?? []) : []), access?.policy].filter(
-    (one) => typeof one === 'object',
-  );
+  const question = { action, caller };
+  // The prefix must not decide here. Otherwise a caller could learn the policy's folders letter by letter.
+  if (typeof access?.policy === 'object' && someAllows([access.policy], question, () => true)) return false;
+  const own = isOwn ? (identity ?? []) : [];
   const beginning = `${ARN}${bucket.name}/${prefix}`;
-  return !someAllows(policies, { action, caller }, (resource) => resource.couldBegin(beginning));
+  return !someAllows(own, question, (resource) => resource.couldBegin(beginning));
 }
 
 function someAllows(

@@ -51,3 +51,15 @@ test("another account's bucket is denied, and an anonymous caller gets no answer
     code: 'AccessDenied',
   });
 });
+
+test("the answer does not reveal the folders that another account's policy names", async () => {
+  const bench = await benchWithBucket();
+  const grant = { Effect: 'Allow', Principal: { AWS: OTHER_ACCOUNT }, Action: 's3:GetObject' };
+  const Statement = [{ ...grant, Resource: 'arn:aws:s3:::photos/secret/*' }];
+  await bench.ask('PutBucketPolicy', { Bucket: 'photos', Policy: JSON.stringify({ Statement }) });
+  for (const Prefix of ['s', 'x']) {
+    const request = { Actions: [PUT, 's3:GetObject'], BucketName: 'photos', Prefix };
+    const { result } = await bench.ask('ListDeniedActions', request, { account: OTHER_ACCOUNT });
+    expect(result.Denied).toEqual([PUT]);
+  }
+});
