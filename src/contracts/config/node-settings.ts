@@ -23,7 +23,7 @@ export interface NodeSettings {
   readonly besideGoData?: boolean;
   /** Ignores the stored settings, except those for deletions, in case one prevents the start. */
   readonly ignoresClusterSettings?: boolean;
-  /** Give Spinifex's volume bucket the fast-read options for Viperblock, if it has none. */
+  /** Store Viperblock's chunks as full copies, unless an operator has chosen other fast-read options. */
   readonly viperblock?: boolean;
   /** Buckets to create at the start if they are missing. */
   readonly initialBuckets?: { readonly names: readonly string[]; readonly account: string };

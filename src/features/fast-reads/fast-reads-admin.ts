@@ -12,6 +12,7 @@ import type { ClusterLease } from '../../metadata/tables/cluster-lease.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { currentBucket, storeSetting } from '../../s3/service/bucket-settings.ts';
 import { invalidRequest } from '../../contracts/s3-errors.ts';
+import { clearedSettingOf } from './viperblock-preset.ts';
 
 type Request = RequestOf<'AdminFastReads'>;
 type Reply = ReplyOf<'AdminFastReads'>;
@@ -26,7 +27,7 @@ export async function answerFastReads(parts: FastReadsParts, request: Request): 
   const setting = settingIn(request);
   const bucket = await currentBucket(parts, request.bucket);
   if (request.rules === undefined) return replyOf(parts, bucket.name, bucket.settings?.fastReads);
-  await storeSetting(parts, bucket, 'fastReads', setting);
+  await storeSetting(parts, bucket, 'fastReads', setting ?? clearedSettingOf(bucket.name));
   parts.logger.info('an operator changed the fast-read options of a bucket', {
     bucket: bucket.name,
     setting: JSON.stringify(setting ?? null),

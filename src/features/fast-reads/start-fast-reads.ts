@@ -1,8 +1,8 @@
-// Wires the admin operations for fast reads, and `--viperblock`.
+// Wires the admin operations for fast reads, and the options for Viperblock.
 
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { answerClusterLeases, answerFastReads, type FastReadsParts } from './fast-reads-admin.ts';
-import { applyViperblockPreset } from './viperblock-preset.ts';
+import { applyViperblockPreset, presetOf, type Preset } from './viperblock-preset.ts';
 import { supervise } from '../../base/platform/task.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { resultHandlers } from '../../s3/service/handler.ts';
@@ -25,14 +25,21 @@ export function startFastReads(node: FeatureContext, { clock, logger }: Runtime)
       const leaseMs = parts.clusterLease.viewedMs();
       return leaseMs === 0 ? {} : { cluster_lease_ms: leaseMs };
     },
-    afterServing: () => (node.viperblock === true ? startViperblockPreset(parts, clock) : undefined),
+    afterServing: () => {
+      const preset = presetOf(node);
+      return preset && startViperblockPreset(parts, preset, clock);
+    },
   } satisfies Feature;
 }
 
-function startViperblockPreset(parts: FastReadsParts, clock: Clock): { stop(): Promise<void> } {
+function startViperblockPreset(
+  parts: FastReadsParts,
+  preset: Preset,
+  clock: Clock,
+): { stop(): Promise<void> } {
   const stopping = new AbortController();
-  const applying = applyViperblockPreset(parts, clock, stopping.signal);
-  supervise(applying, parts.logger, 'applying --viperblock');
+  const applying = applyViperblockPreset(parts, preset, clock, stopping.signal);
+  supervise(applying, parts.logger, 'applying the options for Viperblock');
   return {
     stop: () => {
       stopping.abort();

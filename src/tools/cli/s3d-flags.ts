@@ -41,7 +41,7 @@ default: the encryption key, or the [iam] key with [[host]] entries`,
     'start despite a `predastore config set` that prevents it;\nonly the stored settings for deletions apply',
   '--bind-system-key': "restrict Spinifex's system key to its policy and account",
   '--viperblock': `turn on write-once reads and full copies for Viperblock's chunks
-in the bucket predastore, unless it has fast-read options`,
+in the bucket predastore, unless you have set other fast-read options`,
   '--shared-nats iam|URLS': `also serve S3 operations and bucket events on the NATS system
 of [iam], or on these servers; see [shared_nats]`,
   '--host ADDR': 'override the listen address of the S3 endpoint;\na number is treated as --node',
