@@ -3,11 +3,15 @@
 //   node dist/scripts/bench/s3-load.js --endpoint http://127.11.12.1:8080 --operation get --size 1m --connections 16
 //     --duration 10 [--warm-up 2] [--range 64k] [--objects 500] [--read-share 0.7] [--bucket bench] [--signed-payload]
 //     [--order random|once|sequential|cycle] [--ca FILE] [--csv FILE] [--chart FILE.svg] [--json]
+//     [--guest block|boot [--requests 10000]]
+// --guest sends Viperblock's reads to objects of the size of its chunks. To measure the first reads of a node, which
+// are slower, start the node and add --warm-up 0, --requests and a --duration that is long enough.
 // Several endpoints, separated by commas, share the connections. Credentials come from AWS_ACCESS_KEY_ID,
 // AWS_SECRET_ACCESS_KEY and AWS_DEFAULT_REGION.
 
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { CHUNK_BYTES } from './load/guest-reads.ts';
 import { chart, csvHeader, csvRow, line, summarise } from './load/report.ts';
 import type { RangeOrder } from './load/unread-ranges.ts';
 import { runLoad, type LoadOperation, type LoadOptions } from './load/workload.ts';
@@ -22,6 +26,8 @@ const { values } = parseArgs({
     size: { type: 'string', default: '64k' },
     range: { type: 'string', default: '0' },
     order: { type: 'string', default: 'random' },
+    guest: { type: 'string' },
+    requests: { type: 'string' },
     connections: { type: 'string', default: '16' },
     duration: { type: 'string', default: '10' },
     'warm-up': { type: 'string', default: '2' },
@@ -61,6 +67,13 @@ function oneOf<Name extends string>(flag: string, names: readonly Name[], text: 
   return found;
 }
 
+if (values.requests !== undefined && values.guest === undefined) throw new Error('--requests needs --guest');
+if (
+  values.guest !== undefined &&
+  (values.operation !== 'get' || values.order !== 'random' || values.range !== '0')
+)
+  throw new Error('--guest chooses the operation, the order and the ranges itself');
+
 const options: LoadOptions = {
   endpoints: endpointsOf(values.endpoint),
   ca: values.ca === undefined ? undefined : readFileSync(values.ca),
@@ -80,6 +93,11 @@ const options: LoadOptions = {
   objects: Number(values.objects),
   readShare: Number(values['read-share']),
   signedPayload: values['signed-payload'],
+  ...(values.guest !== undefined && {
+    guest: oneOf('--guest', ['block', 'boot'] as const, values.guest),
+    sizeBytes: CHUNK_BYTES,
+    guestRequestsMax: Number(values.requests ?? Infinity),
+  }),
 };
 
 const result = await runLoad(options);

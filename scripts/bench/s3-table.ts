@@ -24,6 +24,7 @@ import { appendFileSync, readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { PROJECT_DIRECTORY } from '../../src/base/platform/version.ts';
 import { canBuildGoPrograms } from '../test/go-program.ts';
+import { CHUNK_BYTES } from './load/guest-reads.ts';
 import { startCheckout } from './load/local-nodes.ts';
 import { MeasuredStore, type Measurement, type Row } from './load/measured-store.ts';
 import { cpuRatioOf, tablesOf } from './load/store-tables.ts';
@@ -46,6 +47,8 @@ const LARGE_GETS: Work = { operation: 'get', sizeBytes: 4 * MIB, objects: 24 };
 const RANGES: Work = { ...LARGE_GETS, rangeBytes: 64 * KIB };
 const GUEST: Work = { ...RANGES, connections: 1 };
 const BLOCKS: Work = { ...GUEST, rangeBytes: 4 * KIB };
+/** A volume of 512 MiB. The guest's mix chooses the ranges; `rangeBytes` only marks the reads as short. */
+const VOLUME: Work = { operation: 'get', sizeBytes: CHUNK_BYTES, objects: 128, rangeBytes: 4 * KIB };
 const IMAGE: Work = {
   operation: 'get',
   sizeBytes: 1024 * MIB,
@@ -74,6 +77,8 @@ function besideNats(name: string, work: Work): Record<string, Work> {
 
 /** The reads come first, so that they do not share the machine with the aftermath of the writes. */
 const ROWS: Readonly<Record<string, Work>> = {
+  'Viperblock, 4 KiB': { ...VOLUME, guest: 'block' },
+  'Viperblock, boot, alone': { ...VOLUME, guest: 'boot', connections: 1 },
   ...onAllRoutes('4 KiB range, uncached, alone', { ...BLOCKS, order: 'cycle' }),
   '4 KiB range, uncached': { ...BLOCKS, order: 'cycle', connections: 16 },
   '64 KiB range, uncached, alone': { ...GUEST, order: 'cycle' },

@@ -24,6 +24,7 @@ export type Work = Pick<LoadOptions, 'operation' | 'sizeBytes' | 'objects'> &
       LoadOptions,
       | 'rangeBytes'
       | 'order'
+      | 'guest'
       | 'connections'
       | 'isVersioned'
       | 'writesNewKeys'

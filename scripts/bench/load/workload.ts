@@ -1,6 +1,7 @@
 // Prepares the keys of a load, and then sends one request after another on every connection.
 
 import { createHash, randomBytes } from 'node:crypto';
+import { GUEST_QUERY, GUEST_USER_AGENT, guestHeaders, guestRange, type GuestMix } from './guest-reads.ts';
 import { Histogram } from './histogram.ts';
 import { LoadConnection, type Answer } from './connection.ts';
 import type { NatsRoute, ObjectRequest } from './nats-route.ts';
@@ -28,6 +29,10 @@ export interface LoadOptions {
   readonly rangeBytes: number;
   /** Default `random`. `once` and `sequential` end a run early when it has read the whole data set. */
   readonly order?: RangeOrder;
+  /** Makes `get` send Viperblock's requests. The objects must have the size of its chunks. */
+  readonly guest?: GuestMix;
+  /** Ends the run early after this many of the guest's requests, including those of the warm-up. */
+  readonly guestRequestsMax?: number;
   readonly connections: number;
   readonly durationMs: number;
   readonly warmUpMs: number;
@@ -124,7 +129,7 @@ export async function prepareLoad(options: LoadOptions): Promise<Load> {
 class LoadRun {
   readonly #options: LoadOptions;
   readonly #body: Buffer;
-  readonly #hash: string;
+  readonly #payloadHeader: Readonly<Record<string, string>>;
   readonly #prefix: string;
   readonly #heads = new Map<string, string>();
   readonly #errors = new Map<string, number>();
@@ -133,14 +138,15 @@ class LoadRun {
   #requests = 0;
   #bytes = 0;
   #next = 0;
+  #guestRequests = 0;
 
   constructor(options: LoadOptions, prefix: string) {
     this.#prefix = prefix;
     this.#options = options;
     this.#body = randomBytes(options.sizeBytes);
-    this.#hash = options.signedPayload
-      ? createHash('sha256').update(this.#body).digest('hex')
-      : 'UNSIGNED-PAYLOAD';
+    this.#payloadHeader = options.signedPayload
+      ? { 'x-amz-content-sha256': createHash('sha256').update(this.#body).digest('hex') }
+      : {};
   }
 
   async putBucket(query: Query, body: Buffer): Promise<void> {
@@ -258,7 +264,17 @@ class LoadRun {
   }
 
   #choose(): Promise<Step> | undefined {
-    const { operation, objects, readShare, keyOf, writesNewKeys } = this.#options;
+    const {
+      operation,
+      objects,
+      readShare,
+      keyOf,
+      writesNewKeys,
+      guest,
+      guestRequestsMax = Infinity,
+    } = this.#options;
+    if (guest !== undefined)
+      return this.#guestRequests++ < guestRequestsMax ? this.#getAsGuest(guest) : undefined;
     if (keyOf !== undefined) return this.#anywhere(keyOf);
     if (operation === 'list') return this.#list();
     if (operation === 'delete') return this.#deleteNext();
@@ -272,7 +288,7 @@ class LoadRun {
     const { operation, objects } = this.#options;
     const number = 2 * Math.floor((Math.random() * objects) / 2);
     if (operation === 'put') {
-      const head = `${await this.#head('PUT', keyOf(number + 1), [], this.#hash)}Content-Length: ${this.#body.length}\r\n\r\n`;
+      const head = `${await this.#head('PUT', keyOf(number + 1), [], this.#payloadHeader)}Content-Length: ${this.#body.length}\r\n\r\n`;
       return { head, body: this.#body, bodyBytes: this.#body.length };
     }
     const head =
@@ -288,7 +304,7 @@ class LoadRun {
   async #put(number: number): Promise<Step> {
     const key = `${this.#prefix}${number}`;
     const head = await this.#cached(`put${number}`, async () => {
-      return `${await this.#head('PUT', key, [], this.#hash)}Content-Length: ${this.#body.length}\r\n\r\n`;
+      return `${await this.#head('PUT', key, [], this.#payloadHeader)}Content-Length: ${this.#body.length}\r\n\r\n`;
     });
     const request = { Bucket: this.#options.bucket, Key: key };
     return { head, body: this.#body, bodyBytes: this.#body.length, request };
@@ -342,6 +358,13 @@ class LoadRun {
     };
   }
 
+  async #getAsGuest(mix: GuestMix): Promise<Step> {
+    const key = `${this.#prefix}${Math.floor(Math.random() * this.#options.objects)}`;
+    const range = guestRange(mix);
+    const head = await this.#head('GET', key, GUEST_QUERY, guestHeaders(range));
+    return { head: `${head}${GUEST_USER_AGENT}\r\n`, body: undefined, bodyBytes: range.end - range.start };
+  }
+
   async #list(): Promise<Step> {
     const query = [
       ['list-type', '2'],
@@ -360,10 +383,15 @@ class LoadRun {
     return head;
   }
 
-  #head(method: string, key: string, query: Query, hash = 'UNSIGNED-PAYLOAD'): Promise<string> {
+  #head(
+    method: string,
+    key: string,
+    query: Query,
+    more: Readonly<Record<string, string>> = {},
+  ): Promise<string> {
     const { bucket, identity, endpoints } = this.#options;
     const path = pathOf(key === '' ? { bucket } : { bucket, key });
-    const headers = { host: endpoints[0]?.host ?? '', 'x-amz-content-sha256': hash };
+    const headers = { host: endpoints[0]?.host ?? '', 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD', ...more };
     return signedHead(identity, { method, path, query: Object.fromEntries(query), headers });
   }
 
