@@ -174,10 +174,9 @@ function admissionOf(
   { parity }: RequestOf<'AdminDisks'>,
   { clock }: Runtime,
 ): AdmitDisk {
-  return async (space) => {
+  return (space) => {
     const parts = { layout, members, clock, statusOf: (node: NodeId) => statuses.of(node) };
-    const recordChoice = await checkAddition(parts, { place: space && { id, space }, parity });
-    return recordChoice();
+    return checkAddition(parts, { place: space && { id, space }, parity });
   };
 }
 

@@ -33,10 +33,22 @@ type Request = RequestOf<'AdminDisks'>;
 type Outcome = Pick<ReplyOf<'AdminDisks'>, 'disk' | 'warnings' | 'notice'>;
 
 /**
- * Runs before a disk is added, and rejects to refuse it. `space` is undefined unless the disk is a new file
- * system. It may resolve with a sentence for the operator.
+ * Runs once the disk has proved usable, and before it takes shards. It rejects to refuse the disk, and may
+ * resolve with a sentence for the operator.
  */
-export type AdmitDisk = (space: SpaceStat | undefined) => Promise<string | undefined>;
+type ConfirmDisk = () => Promise<string | undefined>;
+
+/**
+ * Runs before a disk is added, changes nothing, and rejects to refuse it. `space` is undefined unless the
+ * disk is a new file system.
+ */
+export type AdmitDisk = (space: SpaceStat | undefined) => Promise<ConfirmDisk>;
+
+interface InstallOptions {
+  /** The kind under which the shards in the directory were stored. */
+  readonly formerKind?: DiskKind | undefined;
+  readonly confirm?: ConfirmDisk | undefined;
+}
 
 interface AddOptions {
   readonly kind: DiskKind | undefined;
@@ -123,8 +135,9 @@ export class DiskAdmin {
     const node = this.#node;
     const listed = node.all.find((disk) => disk.path === path);
     if (listed?.entry.state === 'draining' && listed.store !== undefined) {
-      await admit?.(undefined);
+      const confirm = await admit?.(undefined);
       if (kind !== undefined) await this.#setKind(listed, kind);
+      await confirm?.();
       await node.setState(listed, 'active');
       return { disk: listed.id, warnings: [] };
     }
@@ -155,11 +168,8 @@ export class DiskAdmin {
     const former = store === undefined ? undefined : await node.cluster?.formerKind(path, store);
     const entry = this.#entry(nextId, path, candidate, kind ?? former);
     const isNew = store === undefined && node.all.every(({ device }) => device !== candidate.device);
-    const notice = await admit?.(isNew ? await systemFiles.statfs(path) : undefined);
-    return {
-      ...(await this.#install(entry, candidate, undefined, former)),
-      ...(notice !== undefined && { notice }),
-    };
+    const confirm = await admit?.(isNew ? await systemFiles.statfs(path) : undefined);
+    return this.#install(entry, candidate, undefined, { formerKind: former, confirm });
   }
 
   async #setKind(disk: Disk, kind: DiskKind): Promise<Outcome> {
@@ -200,12 +210,12 @@ export class DiskAdmin {
         `disk ${disk.id} is mounted in the place of disk ${other.id}`,
         `Mount it at ${disk.path}`,
       );
-    await admit?.(undefined);
+    const confirm = await admit?.(undefined);
     return this.#install(
       { ...this.#entry(disk.id, path, candidate, kind ?? disk.entry.kind), state: disk.entry.state },
       candidate,
       disk,
-      disk.entry.kind,
+      { formerKind: disk.entry.kind, confirm },
     );
   }
 
@@ -372,29 +382,31 @@ export class DiskAdmin {
     return store === undefined ? entry : { ...entry, store, hasDuplicates: true };
   }
 
-  /** `formerKind` is the kind under which the shards in the directory were stored. */
   async #install(
     entry: DiskEntry,
     candidate: Candidate,
     removed: Disk | undefined,
-    formerKind?: DiskKind,
+    { formerKind, confirm }: InstallOptions = {},
   ): Promise<Outcome> {
     const node = this.#node;
     const neighbor = node.all.find((disk) => disk !== removed && disk.device === candidate.device);
     const added = node.create(entry);
     if (removed !== undefined) removed.isBeingReplaced = true;
+    let notice: string | undefined;
     try {
       await added.start(candidate.store === undefined);
       if (added.condition !== 'ok')
         throw invalidRequest(`${added.path} cannot be used: ${added.problem ?? ''}`);
       if (added.totals?.shards !== 0) this.#requireSameKind(formerKind, entry.kind, 'Add it without --kind');
+      notice = await confirm?.();
       await this.#enlist(added, candidate, removed);
     } catch (error) {
       if (!node.all.includes(added)) await added.stop();
       if (removed !== undefined) removed.isBeingReplaced = false;
       throw error;
     }
-    return { disk: added.id, warnings: warningsFor(added, neighbor, node.plan.classKinds(), this.#nodeId) };
+    const warnings = warningsFor(added, neighbor, node.plan.classKinds(), this.#nodeId);
+    return { disk: added.id, warnings, ...(notice !== undefined && { notice }) };
   }
 
   #enlist(added: Disk, { store }: Candidate, removed: Disk | undefined): Promise<void> {

@@ -344,3 +344,18 @@ test('the status has the sync time of a disk, but not of one that has failed', a
   await node.untilStates('active', 'failed');
   expect(node.status.disks[1]).not.toHaveProperty('sync_ms');
 });
+
+test('the choice of parity is stored only for a usable disk, and before the disk is listed', async () => {
+  await node.start(1);
+  await mkdir(node.path(2));
+  const add = (confirm: () => Promise<string>) =>
+    node.admin.answer({ action: 'add', node: 1, path: node.path(2) }, async () => confirm);
+  const confirm = jest.fn(async () => `stored with ${node.states.length} disk`);
+  node.fail(2, 'EIO');
+  await expect(add(confirm)).rejects.toThrow(/EIO/);
+  expect(confirm).not.toHaveBeenCalled();
+  node.heal(2);
+  await expect(add(() => Promise.reject(new Error('no metadata')))).rejects.toThrow('no metadata');
+  expect(node.states).toEqual(['active']);
+  expect(await add(confirm)).toMatchObject({ disk: 2, notice: 'stored with 1 disk' });
+});
