@@ -4,6 +4,7 @@
 // Invariant: beside a used disk, no cluster id and no encryption key is generated.
 
 import { existsSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { nodeId } from '../../../base/core/ids.ts';
 import { systemFiles } from '../../../base/platform/files.ts';
@@ -18,6 +19,7 @@ import { mountedDisksOf } from '../../../cluster/disks/history/earlier-data.ts';
 import {
   ConfigSeal,
   readSealed,
+  SEALED_FILE,
   type ConfigFile,
 } from '../../../cluster/disks/sealed-config/sealed-format.ts';
 import { NODE_FILES, SYSTEM_DIRECTORIES } from '../../../cluster/enrollment/installed-node.ts';
@@ -98,7 +100,10 @@ export async function restoreConfig(
   await setup.writeConfig(nodeId(machine.id), files);
 }
 
-/** The files of the first copy that the secret opens. A key that the operator has restored goes first. */
+/**
+ * The files of the newest copy that the secret opens, because a disk that was away during a key change has an
+ * outdated one. A key that the operator has restored goes first.
+ */
 async function sealedFilesOn(
   disks: readonly string[],
   { key }: SetupVariables,
@@ -106,9 +111,14 @@ async function sealedFilesOn(
 ): Promise<readonly ConfigFile[] | undefined> {
   if (key === undefined) return undefined;
   const seal = new ConfigSeal(key.secret);
+  const copies: { sealed: Buffer; writtenMs: number }[] = [];
   for (const disk of disks) {
     const sealed = await readSealed(systemFiles, disk);
-    const files = sealed && (await seal.open(sealed));
+    if (sealed !== undefined)
+      copies.push({ sealed, writtenMs: (await stat(join(disk, SEALED_FILE))).mtimeMs });
+  }
+  for (const { sealed } of copies.sort((one, other) => other.writtenMs - one.writtenMs)) {
+    const files = await seal.open(sealed);
     if (typeof files !== 'object') continue;
     if ((await firstConflict(configDirectory, files.filter(isKey))) === undefined) return files;
   }
