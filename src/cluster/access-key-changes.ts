@@ -225,6 +225,10 @@ export function keysToReview(
 
 function checkSecret(secret: string): void {
   if (secret.includes('\n')) throw invalidRequest('the secret has more than one line; give only the secret');
+  refusePublishedSecret(secret);
+}
+
+export function refusePublishedSecret(secret: string): void {
   if (secret === PUBLISHED_SECRET)
     throw invalidRequest(
       'everybody knows this secret, which the development clusters use; choose another one',

@@ -13,6 +13,7 @@ import type { CredentialSource } from '../../auth/credentials.ts';
 import type { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
+import { refusePublishedSecret } from '../../cluster/access-key-changes.ts';
 import { KEY_CACHE_MS } from '../../cluster/access-key-records.ts';
 import type { AdminOrigin } from '../../cluster/key-lineage.ts';
 import { withStatus } from '../../cluster/key-removal.ts';
@@ -156,6 +157,7 @@ export class ImportedUsers {
   }
 
   async #import(found: Found, wanted: Wanted, request: Request): Promise<Reply> {
+    refusePublishedSecret(wanted.secret_access_key);
     const { iam } = this.#parts;
     const { id, caller, user } = found;
     const restores = request.restore === true;

@@ -8,6 +8,7 @@ import { silentLogger as logger } from '../../../../src/base/platform/log.ts';
 import { systemRandom as random } from '../../../../src/base/platform/random.ts';
 import { KEY_CACHE_MS } from '../../../../src/cluster/access-key-records.ts';
 import { withStatus } from '../../../../src/cluster/key-removal.ts';
+import { PUBLISHED_SECRET } from '../../../../src/contracts/config/published-key.ts';
 import { ImportedUsers } from '../../../../src/features/accounts/imported-users.ts';
 import { namesParent, suffixedName } from '../../../../src/features/keys/service-accounts.ts';
 import { allow, policyOf } from '../../../support/tenants/policies.ts';
@@ -157,4 +158,10 @@ test('a document with explicit denials, from below cluster version 5, gives way 
   const stored = '{"Id":"for-cluster-version-4","Statement":[{"Effect":"Deny","Action":"*","Resource":"*"}]}';
   expect(withoutExplicitDenies(stored, policies)).toBe(sumOf(policies));
   expect(withoutExplicitDenies('{}', policies)).toBe('{}');
+});
+
+test('the published secret is refused, and nothing is stored', async () => {
+  const { put, records } = bench();
+  await expect(put({ ...FIRST, secret_access_key: PUBLISHED_SECRET })).rejects.toThrow('everybody knows');
+  expect(records.size).toBe(0);
 });

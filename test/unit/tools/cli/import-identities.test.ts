@@ -3,6 +3,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { evaluateStatements, parseIdentityPolicy } from '../../../../src/auth/policy/document.ts';
 import { matchesWildcard } from '../../../../src/base/core/wildcard.ts';
+import { PUBLISHED_SECRET } from '../../../../src/contracts/config/published-key.ts';
 import { readExport } from '../../../../src/tools/cli/store/import/identities/minio-export.ts';
 import { planIdentities } from '../../../../src/tools/cli/store/import/identities/plan-identities.ts';
 import {
@@ -218,7 +219,7 @@ describe('a translated policy', () => {
 
 test('an identity that cannot be imported is listed with its remedy', () => {
   const planned = planOf({
-    users: { jürgen: {}, wordy: { secretKey: 'x'.repeat(129) } },
+    users: { jürgen: {}, wordy: { secretKey: 'x'.repeat(129) }, known: { secretKey: PUBLISHED_SECRET } },
     external: { 'uid=ann,dc=example': { policy: 'readwrite' } },
     serviceAccounts: {
       ldap: { parent: 'uid=ann,dc=example' },
@@ -227,6 +228,13 @@ test('an identity that cannot be imported is listed with its remedy', () => {
     },
   });
   expect(planned.filter(({ user }) => user !== undefined)).toEqual([]);
-  const reasons = [/access key id/, /secret is longer/, /LDAP/, /OpenID/, /"gone".*--root-user/];
+  const reasons = [
+    /access key id/,
+    /secret is longer/,
+    /everybody knows/,
+    /LDAP/,
+    /OpenID/,
+    /"gone".*--root-user/,
+  ];
   expect(planned.map(messagesOf)).toEqual(reasons.map((reason) => expect.stringMatching(reason)));
 });

@@ -19,6 +19,7 @@ const RESTORE = 'To import it anyway, add --accept KEY:restore with the id of th
 export const DIFFERENCES = {
   keyId: loss(`Not imported: an access key id here has 3 to 128 letters, digits and ._@+- only. ${NEW_KEY}`),
   secret: loss(`Not imported: the secret is longer than 128 characters. ${NEW_KEY}`),
+  publishedSecret: loss(`Not imported: everybody knows the secret, which is the example of AWS. ${NEW_KEY}`),
   external: loss(
     `Not imported: the parent signs in through LDAP or OpenID Connect, which could no longer end this key. ${NEW_KEY}`,
   ),

@@ -12,6 +12,7 @@ import {
   IMPORTED_SECRET_CHARACTERS_MAX,
   USER_NAME_CHARACTERS_MAX,
 } from '../../../../../contracts/accounts.ts';
+import { PUBLISHED_SECRET } from '../../../../../contracts/config/published-key.ts';
 import type { RequestOf } from '../../../../../contracts/operations.ts';
 import type { PolicyLayers } from './action-rules.ts';
 import { planAllowances, SharedEffort, stepsFor } from './archive-limits.ts';
@@ -155,6 +156,7 @@ class Planner {
   #plan({ id, name, secret, isActive, expires, caller, layers }: Candidate): PlannedIdentity | Counted {
     if (!KEY_ID.test(id)) return { id, differences: [DIFFERENCES.keyId] };
     if (secret.length > IMPORTED_SECRET_CHARACTERS_MAX) return { id, differences: [DIFFERENCES.secret] };
+    if (secret === PUBLISHED_SECRET) return { id, differences: [DIFFERENCES.publishedSecret] };
     const listed: Difference[] = [];
     const translated = this.#count(
       layers((difference) => void listed.push(difference)),
