@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { ringOfConfig } from '../../../src/cluster/cluster-ring.ts';
+import { hasAutomaticCode } from '../../../src/cluster/layout/code-choice.ts';
 import { readLayoutCopy, writeLayoutCopy } from '../../../src/cluster/layout/layout-copy.ts';
 import { overlay } from '../../../src/cluster/layout/machines.ts';
 import { byCapacity, reweighed, withGrowth } from '../../../src/cluster/layout/weights.ts';
@@ -36,6 +37,15 @@ test('version 1 of the record and of its copy keeps its meaning', async () => {
   expect(await readFile(join(path, 'cluster.json'))).toEqual(
     await readFile(join(GOLDEN.path, 'cluster.json')),
   );
+});
+
+test.each([
+  ['wants-parity-v1', { wantsParity: true, erasure: { parityShards: 0 } }],
+  ['automatic-parity-v1', { erasure: { parityShards: 1 } }],
+])('the stored record %s leaves the code to the cluster', async (name, fields) => {
+  const record = decodeCluster(await readFile(join(GOLDEN.path, `${name}.json`)));
+  expect(record).toMatchObject(fields);
+  expect(hasAutomaticCode({ cluster: undefined, list: () => [] }, record)).toBe(true);
 });
 
 test('a copy that is damaged or of another cluster is refused with a remedy', async () => {

@@ -84,6 +84,15 @@ test('a changed replica stays while its origin cannot be read, and keeps its cha
   expect([await world.run(edge.look()), await expires(centre)]).toMatchObject([[{ acl: 'private' }], true]);
 });
 
+test('a refill returns a changed replica to an origin that has not discarded the lost version', async () => {
+  const version = await start('two-way', changeRule({ SourceSelectionCriteria: undefined }));
+  await ask(centre, 'PutObjectAcl', { Key: 'k', ACL: 'public-read' });
+  edge.lose(version, 'lost');
+  expect([await expires(centre), await reasonsAt(centre)]).toEqual([false, ['OriginNeedsRefill']]);
+  await refill(version);
+  expect(await world.run(edge.read(version))).toBe('hello');
+});
+
 test('nothing expires while the destination has no bucket', async () => {
   await start('one-way');
   centre.erase();
