@@ -12,7 +12,7 @@ import { warning, type Check } from './check.ts';
 const BUCKETS_MAX = 20;
 const FIRST_PAGE = { prefix: '', delimiter: '', keyMarker: '', uploadIdMarker: '', limit: 1000 };
 const REMEDY =
-  'If no client will complete them, abort them with a lifecycle rule. See docs/guide/lifecycle.md#abort-unfinished-uploads. No rule aborts those that were open at a recovery, which "predastore recovery status" lists.';
+  'If no client will complete them, abort them with a lifecycle rule. No rule aborts those that were open at a recovery. See docs/guide/lifecycle.md#abort-unfinished-uploads.';
 
 /** From the local view, because the checks must also run without a quorum. */
 export interface UploadSources {
