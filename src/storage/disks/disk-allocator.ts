@@ -13,6 +13,7 @@ import { assert } from '../../base/core/assert.ts';
 import { sumOf } from '../../base/core/amounts.ts';
 import { PredastoreError, errorCodeOf, errorOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
+import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { AppendRequest, CommitReceipt, SmallShard } from '../../base/core/shard-requests.ts';
@@ -56,7 +57,8 @@ export class DiskAllocator {
   open(request: AppendRequest): Promise<GuardedWriter> {
     const disks = this.#parts.disks();
     const [only] = disks;
-    if (only === undefined || disks.length > 1 || !isSuitable(only, request)) return this.#openOnAny(request);
+    if (only === undefined || disks.length > 1 || !isSuitable(only, request))
+      return this.onAnyDisk(request, (writer) => writer);
     return only.takesShards ? this.#openOn(only, request) : Promise.reject(only.unavailable());
   }
 
@@ -81,7 +83,11 @@ export class DiskAllocator {
     return this.#openOn(disk, request);
   }
 
-  async #openOnAny(request: AppendRequest): Promise<GuardedWriter> {
+  /**
+   * Opens a writer and passes it to `use`. If the disk refuses or fails meanwhile, the next suitable one is
+   * tried, so `use` must abort its writer before it rejects. Rejects as `open` does.
+   */
+  async onAnyDisk<T>(request: AppendRequest, use: (writer: GuardedWriter) => MaybePromise<T>): Promise<T> {
     const refusals = new Map<Disk, unknown>();
     let leftovers: readonly number[] | undefined;
     for (;;) {
@@ -100,7 +106,7 @@ export class DiskAllocator {
         continue;
       }
       try {
-        return await this.#openOn(disk, request);
+        return await use(await this.#openOn(disk, request));
       } catch (error) {
         if (!['store-full', 'store-failed', 'store-closed'].includes(errorCodeOf(error))) throw error;
         refusals.set(disk, error);

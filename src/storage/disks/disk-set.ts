@@ -25,7 +25,7 @@ import { pressureOf } from '../../base/platform/space-account.ts';
 import { mergedPages } from '../segments/index/shard-index.ts';
 import type { AppendRequest, CommitReceipt, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
 import {
-  appendWhole,
+  writeWhole,
   type CompactionReport,
   type DiskStore,
   type ShardLoan,
@@ -81,19 +81,31 @@ export class DiskSet implements ShardStore {
   async append(request: AppendRequest): Promise<ShardWriter> {
     const isAlone = this.#disks().length === 1;
     const writer = await this.#parts.allocator.open(request);
-    if (isAlone) return writer;
+    return isAlone ? writer : this.#amongDisks(request, writer);
+  }
+
+  putSmall(shard: SmallShard): Promise<CommitReceipt> {
+    const [only, other] = this.#closing === undefined ? this.#parts.disks() : [];
+    if (only === undefined || other !== undefined) return this.#putOnAny(shard);
+    return this.#parts.allocator.putOn(only, shard);
+  }
+
+  /** The bytes are still in memory if a disk fails to store them, so another disk takes its place. */
+  async #putOnAny(shard: SmallShard): Promise<CommitReceipt> {
+    this.#requireOpen();
+    return this.#parts.allocator.onAnyDisk(shard, (writer) =>
+      writeWhole(this.#amongDisks(shard, writer), shard),
+    );
+  }
+
+  /** The same writer, with a commit that takes account of the copies on other disks. */
+  #amongDisks(request: AppendRequest, writer: GuardedWriter): ShardWriter {
     return {
       write: (chunk) => writer.write(chunk),
       commit: (record) =>
         this.#parts.locks.run([shardKeyText(request.key)], () => this.#commit(request, writer, record)),
       abort: () => writer.abort(),
     };
-  }
-
-  putSmall(shard: SmallShard): Promise<CommitReceipt> {
-    const [only, other] = this.#closing === undefined ? this.#parts.disks() : [];
-    if (only === undefined || other !== undefined) return appendWhole(this, shard);
-    return this.#parts.allocator.putOn(only, shard);
   }
 
   async #commit(
@@ -252,8 +264,12 @@ export class DiskSet implements ShardStore {
     return this.#closing;
   }
 
-  #disks(): readonly Disk[] {
+  #requireOpen(): void {
     if (this.#closing !== undefined) throw new PredastoreError('store-closed', 'the store is closed');
+  }
+
+  #disks(): readonly Disk[] {
+    this.#requireOpen();
     return this.#parts.disks();
   }
 

@@ -185,7 +185,11 @@ export async function appendWhole(
   store: Pick<ShardStore, 'append'>,
   shard: SmallShard,
 ): Promise<CommitReceipt> {
-  const writer = await store.append(shard);
+  return writeWhole(await store.append(shard), shard);
+}
+
+/** Writes and commits a shard that is in memory, and aborts the writer if that fails. */
+export async function writeWhole(writer: ShardWriter, shard: SmallShard): Promise<CommitReceipt> {
   try {
     await writer.write(shard.bytes);
     return await writer.commit(shard.record);

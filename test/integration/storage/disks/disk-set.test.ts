@@ -1,7 +1,7 @@
 // Several disks behind one shard store: where shards go, and how they are found, listed and deleted.
 
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { DiskNode } from '../../../support/disk-node.ts';
+import { DiskNode, systemError } from '../../../support/disk-node.ts';
 import { bytesOf, hashOf, keyOf, load, recordOf, store } from '../../../support/segment-stores.ts';
 import { until } from '../../../support/until.ts';
 
@@ -54,6 +54,43 @@ test('an aborted shard frees its disk for another shard of the write', async () 
   await (await node.store.append({ key, objectHash: hashOf(key), lengthBytes: 1 })).abort();
   await store(node.store, keyOf(1, 2), 100);
   expect(node.shards).toEqual([1, 1]);
+});
+
+/** Stores two shards of a write while the first disk that syncs a shard fails every such sync. */
+async function putBesideFailingSync(lengthBytes: number) {
+  // Every disk gets its segment now, because a sync that fails while one is created only refuses the writer.
+  for (const { id } of node.disks.all) await store(node.store, keyOf(2, id), lengthBytes);
+  let failing: number | undefined;
+  for (const { id } of node.disks.all)
+    node.hooks.set(node.path(id), (operation, path) => {
+      if (operation === 'datasync' && /\.(seg|idx)$/.test(path) && (failing ??= id) === id)
+        throw systemError('EIO');
+      return undefined;
+    });
+  const keys = [keyOf(1, 0), keyOf(1, 1)];
+  const outcomes = await Promise.allSettled(
+    keys.map((key) => {
+      const [bytes, record] = [bytesOf(key, lengthBytes), recordOf(key)];
+      return node.store.putSmall({ key, objectHash: hashOf(key), lengthBytes, bytes, record });
+    }),
+  );
+  const errors = outcomes.flatMap((outcome) => (outcome.status === 'rejected' ? outcome.reason.code : []));
+  return { keys, failing, errors, holders: keys.flatMap((key) => node.holders(key)) };
+}
+
+test.each([10, 200_000])('a spare disk takes a shard of %i bytes whose sync has failed', async (bytes) => {
+  await node.start(3);
+  const { keys, failing, errors, holders } = await putBesideFailingSync(bytes);
+  expect(errors).toEqual([]);
+  expect(holders.toSorted()).toEqual([1, 2, 3].filter((disk) => disk !== failing));
+  for (const key of keys) expect(await load(node.store, key)).toEqual(bytesOf(key, bytes));
+});
+
+test('a shard whose sync has failed does not go to the disk of another shard of its write', async () => {
+  await node.start(2);
+  const { failing, errors, holders } = await putBesideFailingSync(10);
+  expect(errors).toEqual(['store-failed']);
+  expect(holders).toEqual([1, 2].filter((disk) => disk !== failing));
 });
 
 test('a node with one disk accepts a second shard of a write', async () => {
