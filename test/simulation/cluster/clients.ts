@@ -47,6 +47,11 @@ export class Clients {
     );
   }
 
+  /** Resolves when the operations that have begun have ended. It has no time limit, and never rejects. */
+  untilBegunHaveEnded(): Promise<void> {
+    return this.#process!.call(() => this.#workload!.untilBegunHaveEnded());
+  }
+
   /** Lets the observer check its invariants, and add to its notes. */
   async observe(): Promise<void> {
     const addresses = this.#site.hosts.filter(({ isReady }) => isReady).map(({ machine }) => machine.address);

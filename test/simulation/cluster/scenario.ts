@@ -184,8 +184,18 @@ export class Scenario {
       await this.#clients.do((workload) => workload.allowInternalErrors());
     }
     const work = this.#begin(situation);
-    if (table === PROCEDURES) this.#site.callFaults.renew();
+    if (table === PROCEDURES) this.#failCalls();
     return work;
+  }
+
+  /**
+   * Lets calls fail. A write that is under way at a loss may have lost a shard to it, and a call that costs it
+   * another would be one failure more than the verdict has promised to survive. Such writes end first.
+   */
+  #failCalls(followsLoss = this.#operator.lostHosts.size > 0): void {
+    const { callFaults } = this.#site;
+    if (followsLoss) void callFaults.renewAfter(this.#clients.untilBegunHaveEnded());
+    else callFaults.renew();
   }
 
   /** The clients race each other and the work that a command begins. An outage may follow. */
@@ -209,7 +219,7 @@ export class Scenario {
     if (fault.table === OUTAGES) await this.#interrupt(fault);
     // A command may lower the tolerance, but not below one failure.
     else await this.#lose(fault, command === undefined ? tolerated : Math.min(1, tolerated));
-    this.#site.callFaults.renew();
+    this.#failCalls(fault.table !== OUTAGES);
     await this.#outlast();
     if (chance.chance(0.08)) await this.#prolong();
     this.#endOutages();

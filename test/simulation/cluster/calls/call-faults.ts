@@ -57,6 +57,7 @@ export class CallFaults {
   #callers: CallerFailures | undefined;
   #named: NamedCall[] = [];
   #fileFaultsLeft = 0;
+  #stops = 0;
   #untilMs = -Infinity;
   #overMs = -Infinity;
   #delayMsOf: ((call: string) => number | undefined) | undefined;
@@ -79,6 +80,13 @@ export class CallFaults {
     this.#untilMs = time.nowMs + ACTIVE_MS;
     for (const point of this.#rates.keys()) this.#left.set(point, chance.pick([3, 10, 30]));
     this.#fileFaultsLeft = this.#failsFiles ? chance.pick([2, 8]) : 0;
+  }
+
+  /** Calls `renew` once `event` has happened, unless `stop` comes first. */
+  async renewAfter(event: Promise<unknown>): Promise<void> {
+    const stops = this.#stops;
+    await event;
+    if (this.#stops === stops) this.renew();
   }
 
   /** Until `stop`, nearly every caller of these points meets a failure. */
@@ -121,6 +129,7 @@ export class CallFaults {
   async stop(): Promise<boolean> {
     const { time } = this.#options;
     const waits = time.nowMs < this.#overMs;
+    this.#stops += 1;
     this.#untilMs = -Infinity;
     this.#callers = undefined;
     while (time.nowMs < this.#overMs) await time.sleep(this.#overMs - time.nowMs + 1);

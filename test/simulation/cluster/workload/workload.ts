@@ -200,6 +200,11 @@ export class Workload {
   /** Begins no further round, and resolves when the operations that have begun have ended. */
   async pause(): Promise<void> {
     clearTimeout(this.#nextRound);
+    await this.untilBegunHaveEnded();
+  }
+
+  /** Resolves when the operations that have begun have ended. Further rounds go on. */
+  async untilBegunHaveEnded(): Promise<void> {
     await Promise.all(this.#busy);
   }
 
