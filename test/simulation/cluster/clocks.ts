@@ -136,7 +136,8 @@ async function onLeader(context: Context): Promise<Context> {
 }
 
 /** The rules have to run although no operator corrects the clock. */
-async function leaveUnattended({ site, clients, operator }: Context): Promise<void> {
+async function leaveUnattended(context: Context): Promise<void> {
+  const { site, clients, operator } = context;
   // The recovery of an earlier episode would hold the rules.
   await operator.recovery.endHolds();
   await clients.do((workload) => workload.pause());
