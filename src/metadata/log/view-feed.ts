@@ -78,8 +78,9 @@ export class ViewFeed {
   readonly #watches = new Map<string, Set<CommitWatch>>();
   /**
    * Caches recently read object records until they change, for clients that read an object range by range.
+   * Null stands for an absent record, which a request looks up several times too.
    */
-  readonly #recent = new Map<string, Versioned<Buffer>>();
+  readonly #recent = new Map<string, Versioned<Buffer> | null>();
   #recentBytes = 0;
   readonly #appliedGauge: GaugeMetric;
   readonly #reclaimGauge: GaugeMetric;
@@ -147,7 +148,8 @@ export class ViewFeed {
   /** The record of a subject as of everything delivered. */
   recordAt(subject: string): Versioned<Buffer> | undefined {
     this.#view.throwIfUnusable();
-    return this.#recent.get(subject) ?? this.#remember(subject, this.#find(subject));
+    const recent = this.#recent.get(subject);
+    return recent === undefined ? this.#remember(subject, this.#find(subject)) : (recent ?? undefined);
   }
 
   /** Nothing was delivered after this revision for an upload id, or for the subject of an orphan mark. */
@@ -182,10 +184,10 @@ export class ViewFeed {
 
   #remember(subject: string, found: Versioned<Buffer> | undefined): Versioned<Buffer> | undefined {
     // Other records also change without a message of their own.
-    if (found === undefined || !isObjectSubject(subject)) return found;
+    if (!isObjectSubject(subject)) return found;
     if (this.#recentBytes > RECENT_OBJECT_RECORDS_BYTES_MAX) this.#forgetRecent();
-    this.#recentBytes += Math.max(RECENT_BYTES_MIN, found.record.length);
-    this.#recent.set(subject, found);
+    this.#recentBytes += Math.max(RECENT_BYTES_MIN, found?.record.length ?? subject.length);
+    this.#recent.set(subject, found ?? null);
     return found;
   }
 
