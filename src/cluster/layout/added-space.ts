@@ -60,7 +60,11 @@ export async function checkAddition(
     await requireRoomForMirror(parts, { place, parity });
     return () => Promise.resolve(undefined);
   }
-  if (parity === false) return () => declineParity(parts);
+  if (parity === false)
+    return async () => {
+      if (await declineParity(parts)) return undefined;
+      throw invalidRequest('The cluster has just got parity. Omit --no-parity.');
+    };
   const outlook = place && (await outlookWith(parts, place, parity === true));
   if (outlook?.obstacle === 'too-full' || (outlook?.obstacle !== undefined && parity !== true))
     throw invalidRequest(`${CAUSES[outlook.obstacle]}, so nothing was changed. ${choicesOf(outlook)}`);
@@ -139,14 +143,15 @@ function usableBytesOf({ layout }: AddedSpaceParts, { totalBytes, availableBytes
   return Math.max(0, Math.floor(availableBytes - reserveBytes));
 }
 
-async function declineParity({ layout, clock }: AddedSpaceParts): Promise<undefined> {
+/** Ends the automatic choice with the code 1+0. Resolves with false, and changes nothing, if there is parity. */
+export async function declineParity({ layout, members, clock }: AddedSpaceParts): Promise<boolean> {
   const started = new Date(clock.nowMs()).toISOString();
-  await layout.change((record) => {
-    if (record.erasure.parityShards > 0)
-      throw invalidRequest('The cluster has just got parity. Omit --no-parity.');
-    return withCode(record, record.erasure, started, 'operator');
-  });
-  return undefined;
+  const { erasure } = await layout.change((record) =>
+    record.erasure.parityShards === 0 && hasAutomaticCode(members, record)
+      ? withCode(record, record.erasure, started, 'operator')
+      : record,
+  );
+  return erasure.parityShards === 0;
 }
 
 function choicesOf(outlook: ParityOutlook): string {

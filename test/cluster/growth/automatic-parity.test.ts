@@ -106,6 +106,13 @@ test('a chosen code stays, and a directory on the same file system changes nothi
   expect(refusal).toMatchObject({ code: 2, stderr: expect.stringContaining('only "predastore rs set"') });
 });
 
+test('--no-parity chooses nothing if the node of that join never starts', async () => {
+  await begin();
+  await site.newMachine().join(site.first, '--no-parity', '--no-start');
+  await growTo(2);
+  await expectCode('1+1');
+});
+
 const { bavail, blocks } = statfsSync(tmpdir());
 /** The highest watermark makes a file system nearly full if a tenth of it is used. */
 const testIfUsed = bavail / blocks < 0.9 ? test : test.skip;

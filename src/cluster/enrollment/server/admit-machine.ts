@@ -82,7 +82,8 @@ export async function admitMachine(
     return { listeners, natsServers, ports: await portPlanOf(parts, draft), ...confirmed };
   }
   const node = nodeId(idIn(await tokens.change(claim)));
-  const ofParity = await recordChoice();
+  // The new node stores `--no-parity` when it starts, because that choice must not outlast a failed join.
+  const ofParity = request.parity === false ? undefined : await recordChoice();
   const current = await layout.change(withAutomaticMembers);
   logger.info('a machine has used a join token and receives the keys', { tokenId, member: node, host });
   // Weight and domain go into the ring. In the file they would become outdated by `predastore node set`.

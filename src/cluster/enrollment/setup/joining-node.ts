@@ -69,11 +69,12 @@ export async function setUpJoiningNode(
   const reply = await client.join(machine);
   const { isRecovered = false } = reply;
   const placement = withoutUndefined({ weight: wanted.weight, domain: wanted.domain });
+  const activation = { ...placement, ...(wanted.parity === false && { declinesParity: true }) };
   await setup.write({
     id: reply.node,
     files: new Map(reply.files.map(({ name, content }) => [name, Buffer.from(content, 'base64')])),
     cluster: { v: 1, ...reply.cluster },
-    joining: { nodeKeyPem, placement: onlyRole === 'gateway' || isRecovered ? undefined : placement },
+    joining: { nodeKeyPem, activation: onlyRole === 'gateway' || isRecovered ? undefined : activation },
     ...(isRecovered && { recovery: requestForEmptyDirectory(clock.nowMs()) }),
   });
   const recovered = `node ${reply.node} had this address and has lost its data, which the other nodes now rebuild`;

@@ -32,7 +32,7 @@ import {
 import { systemFiles } from '../../../base/platform/files.ts';
 import { tryFlock, type Flock } from '../../../base/platform/flock.ts';
 import { ifExists, pathExists } from '../../../base/platform/if-exists.ts';
-import { writeActivationMarker, type Placement } from '../../layout/activation.ts';
+import { writeActivationMarker, type Activation } from '../../layout/activation.ts';
 import { environmentLine, NODE_FILES, parseEnvironment, readEnvironment } from '../installed-node.ts';
 import { isSystemEntry } from '../../../storage/data-directory/system-entries.ts';
 import { testFileSystem } from '../../../storage/disks/file-system-test.ts';
@@ -77,7 +77,7 @@ export interface NewNode {
   readonly files: ReadonlyMap<string, string | Buffer>;
   readonly cluster: ClusterRecord;
   /** Only for a node that joins. */
-  readonly joining?: { readonly nodeKeyPem: string; readonly placement: Placement | undefined };
+  readonly joining?: { readonly nodeKeyPem: string; readonly activation: Activation | undefined };
   /** Only for a node that the cluster knows, and that has lost its files. */
   readonly recovery?: RecoveryRequest;
 }
@@ -152,7 +152,7 @@ export class NodeSetup {
     await writeLayoutCopy(directory, cluster);
     if (joining !== undefined) {
       await replaceFile(directory.nodeKeyFile, joining.nodeKeyPem, PRIVATE_MODE);
-      if (joining.placement !== undefined) await writeActivationMarker(directory, joining.placement);
+      if (joining.activation !== undefined) await writeActivationMarker(directory, joining.activation);
     }
     if (recovery !== undefined) await writeRecoveryRequest(directory, recovery);
     for (const name of [...(await readdir(directory.path, { recursive: true })), ''])

@@ -315,6 +315,22 @@ describe('an installed node', () => {
     expect(requests).toEqual([1, 2].map(() => ({ action: 'add', node: 1, domain: 'rack-b' })));
     expect(isActivationPending(data)).toBe(false);
   });
+
+  test.each([true, false])(
+    'enters the ring only after --no-parity, which is in time: %s',
+    async (isInTime) => {
+      const data = dataDirectoryOf(plan.dataDirectory, nodeId(1));
+      const steps: unknown[] = [];
+      const cluster = {
+        isInRing: () => false,
+        declineParity: async () => (steps.push('1+0'), isInTime),
+        changeRing: async (request: unknown) => steps.push(request),
+      };
+      await writeActivationMarker(data, { declinesParity: true });
+      await activate({ self: nodeId(1), directory: data, ...cluster }, runtime, new AbortController().signal);
+      expect(steps).toEqual(['1+0', { action: 'add', node: 1 }]);
+    },
+  );
 });
 
 describe('systemd', () => {
