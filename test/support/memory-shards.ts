@@ -22,6 +22,8 @@ export interface NodeFaults {
   down?: boolean;
   /** With `down`: the next probe would be answered. */
   isBack?: boolean;
+  /** With `refuses`: the client has no connection, so a dial shows that the node is down. */
+  unconnected?: boolean;
   /** Its connection was lost, but calls work. */
   redialled?: boolean;
   /** Calls fail at once, but the client does not know that beforehand. */
@@ -191,6 +193,12 @@ export class MemoryShards implements ShardClient {
     const down = nodes.filter((node) => this.isRefused(node));
     if (down.length > 0) this.rechecks += 1;
     for (const node of down) if (this.faults.get(node)?.isBack === true) this.faults.delete(node);
+  }
+
+  connect(nodes: readonly NodeId[]): Promise<void> | undefined {
+    const untried = nodes.filter((node) => this.faults.get(node)?.unconnected === true);
+    if (untried.length === 0) return undefined;
+    return Promise.resolve().then(() => untried.forEach((node) => this.faults.set(node, { down: true })));
   }
 
   /** The faults are known without a probe. */

@@ -120,6 +120,11 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
     return this.#choice.order;
   }
 
+  /** The nodes of the shards that hold bytes. */
+  get chosenNodes(): readonly NodeId[] {
+    return this.indices.map((index) => this.#targets.nodeOf(index));
+  }
+
   /** Whether the write would miss its floor because the shard client refuses calls to some of its nodes. */
   get lacksNodes(): boolean {
     const isRefused = (index: number): boolean => this.#context.shards.isRefused(this.#targets.nodeOf(index));

@@ -6,7 +6,8 @@
 // body is streamed.
 //
 // While nodes are away, the blob gets a narrower code (narrowed-layout.ts), unless its larger shards would
-// leave a node nearly full. A node that fails after that choice costs its shard.
+// leave a node nearly full. Nodes without a connection are dialled first, because only that shows whether
+// they are away. A node that fails after the choice of the code costs its shard.
 //
 // Invariants:
 //   W1. The upload queues of the shards bound the memory, whatever the size of the body.
@@ -87,6 +88,12 @@ async function placeShards<Write extends ShardWrite>(
   shape: BlobShape,
 ): Promise<BlobShards<Write>> {
   let shards = new BlobShards<Write>(context, write, shape);
+  const connecting = context.shards.connect(shards.chosenNodes);
+  if (connecting !== undefined) {
+    await connecting;
+    write.signal.throwIfAborted();
+    shards = new BlobShards(context, write, shape);
+  }
   if (write.rechecksNodes === true && shards.lacksNodes) {
     await context.shards.recheck(shards.candidates);
     write.signal.throwIfAborted();

@@ -131,6 +131,11 @@ export interface ShardClient {
    * after PEER_RECHECK_MS, and at once if PEER_RECHECKS_MAX callers wait already.
    */
   recheck(nodes: readonly NodeId[]): Promise<void>;
+  /**
+   * Dials those of `nodes` that count as up, but have no connection that would show an outage. It resolves
+   * when each is connected or `down`. Undefined if there is no such node.
+   */
+  connect(nodes: readonly NodeId[]): Promise<unknown> | undefined;
   /** Finds out in the background whether a node is down, so that no request has to. */
   probe(node: NodeId): void;
   /**

@@ -221,6 +221,19 @@ describe('a blob', () => {
     expect([blob.k, blob.missing?.length]).toEqual(isStacked ? [2, 2] : [1, undefined]);
   });
 
+  test.each([
+    [300, 2],
+    [60_000, 1],
+    [5_000_000, 1],
+  ])('of %i bytes keeps its parity if it is the first to meet an outage', async (size, k) => {
+    for (const away of [2, 3]) {
+      const shards = new MemoryShards(3, 1);
+      shards.fault(away, { refuses: true, unconnected: true });
+      const { blob } = await write(contextOf(shards, 2, 1), bodyOf(Buffer.alloc(size)));
+      expect([blob.k, blob.m, blob.missing]).toEqual([k, 1, undefined]);
+    }
+  });
+
   test('with spare nodes is written whole although a chosen node refuses', async () => {
     const shards = new MemoryShards(5);
     const context = contextOf(shards, 2, 1);

@@ -99,6 +99,11 @@ export class NodeLink {
     return this.#connection.isRedialled;
   }
 
+  /** The node counts as up, although no connection shows that, and none was just lost. */
+  get isUntried(): boolean {
+    return this.#connection.current === undefined && this.condition === 'up' && !this.isRedialled;
+  }
+
   /** Admits an operation. The caller must pass the admission to `leave` exactly once. */
   enter(): BreakerDecision {
     if (this.#isClosing()) throw new PredastoreError('cancelled', 'the shard client is closed');

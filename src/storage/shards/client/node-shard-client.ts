@@ -195,6 +195,13 @@ class NodeShardClient implements ShardClient {
     }
   }
 
+  connect(nodes: readonly NodeId[]): Promise<unknown> | undefined {
+    const untried = nodes.filter((node) => !this.isLocal(node) && this.#remote(node).link.isUntried);
+    if (untried.length === 0) return undefined;
+    // The condition of each node has the outcome.
+    return Promise.allSettled(untried.map((node) => this.#remote(node).link.ready()));
+  }
+
   probe(node: NodeId): void {
     if (!this.isLocal(node)) this.#remote(node).link.probe();
   }

@@ -45,6 +45,7 @@ export function tracedShards(tracer: Tracer, shards: ShardClient): ShardClient {
     condition: (node) => shards.condition(node),
     isRefused: (node) => shards.isRefused(node),
     recheck: (nodes) => shards.recheck(nodes),
+    connect: (nodes) => shards.connect(nodes),
     pace: (node, disks) => shards.pace(node, disks),
     probe: (node) => shards.probe(node),
     isRedialled: (node) => shards.isRedialled(node),

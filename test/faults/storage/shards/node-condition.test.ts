@@ -65,6 +65,18 @@ test('a node that cannot be dialled is down; calls fail at once, and probes find
   await read(target);
 });
 
+test('connecting shows an outage without an operation, and waits only for a node that nothing has tried', async () => {
+  const target = await startHonest();
+  await target.die();
+  await target.client.connect([HOSTILE]);
+  expect(target.client.condition(HOSTILE)).toBe('down');
+  expect(target.client.connect([HOSTILE])).toBeUndefined();
+  await target.listen();
+  await target.clock.advance(PEER_PROBE_MS);
+  await target.clock.advance(PEER_PROBE_MS);
+  expect([target.client.condition(HOSTILE), target.client.connect([HOSTILE])]).toEqual(['up', undefined]);
+});
+
 test('a node that announces its start is contacted at once', async () => {
   const target = await startHonest();
   await target.die();
