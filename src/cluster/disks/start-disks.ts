@@ -9,14 +9,14 @@ import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Scheduler } from '../../base/scheduler/scheduler.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
-import { isS3Error } from '../../contracts/s3-errors.ts';
 import { DISK_KINDS, type DiskKind, type DiskChoice } from '../../base/core/disk-kind.ts';
-import { invalidConfig, messageOf, wrapError } from '../../base/core/errors.ts';
+import { wrapError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
 import { SealedCopies, type SealedCopiesParts } from './sealed-config/sealed-copies.ts';
+import { addNamedDisks } from './named-disks.ts';
 import { WaitingBytes } from './waiting-bytes.ts';
 import { clusterLink, type ClusterLinkParts } from './cluster-link.ts';
 import { configuredDiskPath, configuredPathOf } from '../../storage/disks/configured-disk.ts';
@@ -158,7 +158,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     connect: (parts) => {
       connected = parts;
       disks.attach(clusterLink(parts, disks, runtime.clock));
-      return addNamedDisks(plan, disks, admin);
+      return addNamedDisks({ ...plan, members, statuses: parts.statuses, disks, admin }, own);
     },
     stop: async () => {
       await Promise.all(tasks.map((task) => task.stop()));
@@ -221,19 +221,6 @@ function startMeasurements(
   const timing = { graceMs: () => config.reclaim.graceMs, isPaused: () => mirrors.pausesReclaim };
   const waiting = new WaitingBytes({ ...runtime, ...timing, self: node.id, metadata, disks });
   return [startStoreGauges(disks.store, runtime), startDiskGauges(disks, runtime), waiting.start()];
-}
-
-/** A listed disk that has failed stays failed: an empty directory in its place may be a missing mount. */
-async function addNamedDisks(
-  { namedDisks = [] }: DisksPlan,
-  disks: NodeDisks,
-  admin: DiskAdmin,
-): Promise<void> {
-  for (const path of namedDisks.filter((named) => !disks.all.some((disk) => disk.path === named))) {
-    await admin.answer({ action: 'add', node: disks.plan.owner.node, path }).catch((error: unknown) => {
-      throw isS3Error(error) ? invalidConfig(`PREDASTORE_DISKS: ${messageOf(error)}`) : error;
-    });
-  }
 }
 
 /** A blob can get or lose its kind after its shards were written, so its records take precedence. */

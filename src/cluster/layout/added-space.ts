@@ -8,7 +8,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { SpaceStat } from '../../base/platform/files.ts';
 import { fullBytesOf, watermarksOn } from '../../base/platform/space-account.ts';
-import { invalidRequest } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import type { MemberTable } from '../../metadata/tables/member-table.ts';
 import { codeName, codeOf, type BlobLayout } from '../../storage/placement/blob-layout.ts';
 import {
@@ -19,7 +19,7 @@ import {
   type ParityOutlook,
   type StoringNode,
 } from '../../storage/placement/code-for-space.ts';
-import { activeDisksOf } from '../../storage/placement/reported-space.ts';
+import { activeDisksOf, type SpaceReport } from '../../storage/placement/reported-space.ts';
 import type { ClusterLayout } from './cluster-layout.ts';
 import { hasAutomaticCode, withCode } from './code-choice.ts';
 
@@ -30,11 +30,11 @@ const CAUSES = {
 };
 const EITHER = 'Repeat the command with --parity or --no-parity.';
 
-export interface AddedSpaceParts {
-  readonly layout: Pick<ClusterLayout, 'config' | 'change'>;
+export interface AddedSpaceParts<Report extends SpaceReport = SpaceReport> {
+  readonly layout: Pick<ClusterLayout, 'config' | 'record' | 'change'>;
   readonly members: Pick<MemberTable, 'cluster' | 'list' | 'ring'>;
   /** Asks the node now. Undefined: it does not answer. */
-  readonly statusOf: (node: NodeId) => Promise<StoringNode['status']>;
+  readonly statusOf: (node: NodeId) => Promise<Report | undefined>;
   readonly clock: Clock;
 }
 
@@ -48,6 +48,17 @@ export interface Addition {
 /** Stores the choice, and resolves with a sentence for the operator if the store is about to get parity. */
 export type RecordChoice = () => Promise<string | undefined>;
 
+const NO_CHOICE: RecordChoice = () => Promise.resolve(undefined);
+
+export class NoRoomForParity extends S3Error {
+  constructor({ storedBytes, bytesWithParity, bytesWithoutParity }: ParityOutlook) {
+    super(
+      'InvalidRequest',
+      `${CAUSES['too-full']}, so nothing was added. It holds ${bytesText(storedBytes)}, and ${bytesText(bytesWithParity)} would fit with parity. Delete objects, or run "predastore rs set 1+0", with which ${bytesText(bytesWithoutParity)} fit and the loss of any disk loses objects.`,
+    );
+  }
+}
+
 /** Changes nothing. Rejects with `InvalidRequest` if the operator has to choose, or has chosen in vain. */
 export async function checkAddition(
   parts: AddedSpaceParts,
@@ -58,7 +69,7 @@ export async function checkAddition(
   if (code.m > 0 || !hasAutomaticCode(members)) {
     requireAgreement(code, parity);
     await requireRoomForMirror(parts, { place, parity });
-    return () => Promise.resolve(undefined);
+    return NO_CHOICE;
   }
   if (parity === false)
     return async () => {
@@ -68,14 +79,31 @@ export async function checkAddition(
   const outlook = place && (await outlookWith(parts, place, parity === true));
   if (outlook?.obstacle === 'too-full' || (outlook?.obstacle !== undefined && parity !== true))
     throw invalidRequest(`${CAUSES[outlook.obstacle]}, so nothing was changed. ${choicesOf(outlook)}`);
-  return async () => {
-    if (outlook === undefined && parity === undefined) return undefined;
-    await layout.change((record) => ({ ...record, wantsParity: true }));
-    return (
-      outlook &&
-      `The store now gives its objects parity, with the code ${codeName(outlook.code)}, and about ${bytesText(outlook.bytesWithParity)} of objects fit. "predastore status --wait" waits until all have it.`
-    );
-  };
+  return outlook === undefined && parity === undefined ? NO_CHOICE : () => wantParity(parts, outlook);
+}
+
+/**
+ * Like `checkAddition`, for what the variables of a container name. It cannot ask its operator, so they
+ * count as `--parity` while the code is automatic. Rejects with `NoRoomForParity`.
+ */
+export async function checkUnattendedAddition(
+  parts: AddedSpaceParts,
+  place: Addition['place'],
+): Promise<RecordChoice> {
+  const { layout, members } = parts;
+  const awaitsParity = layout.config.erasure.parityShards === 0 && hasAutomaticCode(members, layout.record);
+  if (place === undefined || !awaitsParity) return NO_CHOICE;
+  const outlook = await outlookWith(parts, place, true);
+  if (outlook?.obstacle === 'too-full') throw new NoRoomForParity(outlook);
+  return () => wantParity(parts, outlook);
+}
+
+async function wantParity({ layout }: AddedSpaceParts, outlook?: ParityOutlook): Promise<string | undefined> {
+  await layout.change((record) => ({ ...record, wantsParity: true }));
+  return (
+    outlook &&
+    `The store now gives its objects parity, with the code ${codeName(outlook.code)}, and about ${bytesText(outlook.bytesWithParity)} of objects fit. "predastore status --wait" waits until all have it.`
+  );
 }
 
 function requireAgreement(code: BlobLayout, parity: boolean | undefined): void {
@@ -101,10 +129,10 @@ async function requireRoomForMirror(parts: AddedSpaceParts, { place, parity }: A
 }
 
 /** The members of the ring, each with the status that it reports now. */
-export function storingNodesOf({
+export function storingNodesOf<Report extends SpaceReport>({
   members,
   statusOf,
-}: Pick<AddedSpaceParts, 'members' | 'statusOf'>): Promise<readonly StoringNode[]> {
+}: Pick<AddedSpaceParts<Report>, 'members' | 'statusOf'>): Promise<readonly StoringNode<Report>[]> {
   const hosts = new Map(members.list().map(({ id, host }) => [id, host]));
   return Promise.all(
     (members.ring?.record.nodes ?? []).map(async ({ id, domain, disks, state }) => ({
@@ -143,7 +171,7 @@ function usableBytesOf({ layout }: AddedSpaceParts, { totalBytes, availableBytes
   return Math.max(0, Math.floor(availableBytes - reserveBytes));
 }
 
-/** Ends the automatic choice with the code 1+0. Resolves with false, and changes nothing, if there is parity. */
+/** Ends the automatic choice with 1+0. Resolves with false, and changes nothing, if there is parity. */
 export async function declineParity({ layout, members, clock }: AddedSpaceParts): Promise<boolean> {
   const started = new Date(clock.nowMs()).toISOString();
   const { erasure } = await layout.change((record) =>

@@ -25,7 +25,7 @@ const SOON_MS = 1_000;
 const LATER_MS = 15_000;
 const RETRY_MS = 5_000;
 
-export interface AutomaticCodePlan extends Pick<AddedSpaceParts, 'statusOf'> {
+export interface AutomaticCodePlan extends Pick<AddedSpaceParts<ReplyOf<'AdminStatus'>>, 'statusOf'> {
   /** The code of `PREDASTORE_ERASURE_CODE`. It is set as an operator's, once the cluster has enough nodes. */
   readonly firstCode?: BlobLayout | undefined;
   readonly layout: Pick<ClusterLayout, 'self' | 'config' | 'record' | 'change'>;

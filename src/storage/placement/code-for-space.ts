@@ -8,7 +8,7 @@
 import { sumOf } from '../../base/core/amounts.ts';
 import type { BlobLayout } from './blob-layout.ts';
 import { bytesOf, ProtectedSpace, type NodeSpace } from './protected-space.ts';
-import { activeDisksOf, spacesOf, type ReportingNode } from './reported-space.ts';
+import { activeDisksOf, spacesOf, type ReportingNode, type SpaceReport } from './reported-space.ts';
 
 const MIRROR: BlobLayout = { k: 1, m: 1 };
 const THREE_MACHINES: BlobLayout = { k: 2, m: 1 };
@@ -20,7 +20,7 @@ const USABLE_SHARE_MIN = 1 / 3;
 const ACCEPTED_FILL_MAX = 0.85;
 
 /** A member of the ring. */
-export interface StoringNode extends ReportingNode {
+export interface StoringNode<Report extends SpaceReport = SpaceReport> extends ReportingNode<Report> {
   readonly host: string;
   readonly isDraining: boolean;
 }
@@ -85,8 +85,8 @@ export function parityOutlookOf(nodes: readonly StoringNode[], added?: AddedSpac
   const unchanged = nodes.filter(({ id }) => id !== added?.id);
   const [bytesWithParity, bytesWithoutParity] = [objectBytesOf(spaces, code), sumOf(spaces, bytesOf)];
   const obstacleOf = (): ParityOutlook['obstacle'] => {
-    if (storedBytes > ACCEPTED_FILL_MAX * bytesWithParity || unchanged.some(stopsReencoding))
-      return 'too-full';
+    const isStuck = storedBytes > 0 && unchanged.some(stopsReencoding);
+    if (storedBytes > ACCEPTED_FILL_MAX * bytesWithParity || isStuck) return 'too-full';
     if (bytesWithParity < USABLE_SHARE_MIN * bytesWithoutParity) return 'unequal';
     return storedBytes > FILL_MAX * bytesWithParity || unchanged.some(isNearlyFull)
       ? 'nearly-full'

@@ -7,9 +7,12 @@ import { disksOf, type FileSystemSpace, type NodeSpace } from './protected-space
 type Status = ReplyOf<'AdminStatus'>;
 type ReportedDisk = NonNullable<Status['disks']>[number];
 
-export interface ReportingNode extends Omit<NodeSpace, 'fileSystems'> {
+/** A node that is starting can report its disks, but has no whole status yet. */
+export type SpaceReport = Partial<Status>;
+
+export interface ReportingNode<Report extends SpaceReport = Status> extends Omit<NodeSpace, 'fileSystems'> {
   /** Undefined: it has not answered, and is assumed to have room. */
-  readonly status: Status | undefined;
+  readonly status: Report | undefined;
   /** Its disks in the ring, which count if the status lists none. */
   readonly disks?: number | undefined;
 }
@@ -23,10 +26,14 @@ export interface SpaceQuestion {
   readonly width: number;
 }
 
-export function spacesOf(nodes: readonly ReportingNode[], question: SpaceQuestion): readonly NodeSpace[] {
+export function spacesOf(
+  nodes: readonly ReportingNode<SpaceReport>[],
+  question: SpaceQuestion,
+): readonly NodeSpace[] {
   const { kind, width } = question;
   const sharers = nodesByFileSystem(nodes, kind);
-  const listed = ({ status, disks = 1 }: ReportingNode): number => status?.disks?.length ?? disks;
+  const listed = ({ status, disks = 1 }: ReportingNode<SpaceReport>): number =>
+    status?.disks?.length ?? disks;
   // Where the code is wider than all disks, the only disk of a node takes any number of shards.
   const stacksShards = kind === undefined && sumOf(nodes, listed) < width;
   return nodes.flatMap((node) => {
@@ -45,7 +52,7 @@ export function spacesOf(nodes: readonly ReportingNode[], question: SpaceQuestio
 }
 
 export function activeDisksOf(
-  status: Status | undefined,
+  status: SpaceReport | undefined,
   kind: string | undefined,
 ): readonly ReportedDisk[] | undefined {
   return status?.disks?.filter(
@@ -55,7 +62,7 @@ export function activeDisksOf(
 
 /** How many nodes use each file system. Several nodes of one machine may share one. */
 export function nodesByFileSystem(
-  nodes: readonly ReportingNode[],
+  nodes: readonly ReportingNode<SpaceReport>[],
   kind: string | undefined,
 ): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
@@ -66,7 +73,7 @@ export function nodesByFileSystem(
 }
 
 function fileSystemsOf(
-  node: ReportingNode,
+  node: ReportingNode<SpaceReport>,
   question: SpaceQuestion,
   sharers: ReadonlyMap<string, number>,
 ): readonly FileSystemSpace[] {
@@ -81,7 +88,10 @@ function fileSystemsOf(
 }
 
 /** A node of an earlier release does not say which disks share a file system, so its total is divided. */
-function estimated(node: ReportingNode, { measure, kind }: SpaceQuestion): readonly FileSystemSpace[] {
+function estimated(
+  node: ReportingNode<SpaceReport>,
+  { measure, kind }: SpaceQuestion,
+): readonly FileSystemSpace[] {
   const ofKind = node.status?.storage_classes?.find(({ disk_kind: other }) => other === kind);
   const total = (ofKind ?? node.status)?.[measure === 'room' ? 'room_bytes' : 'capacity_bytes'] ?? Infinity;
   const disks = activeDisksOf(node.status, kind);

@@ -176,6 +176,23 @@ test(
 );
 
 test(
+  'a named disk on another file system brings parity, whatever its size',
+  async () => {
+    const [volume, disk] = [await newVolume(), await mkdtemp('/dev/shm/predastore-disk-')];
+    const node = await serve(volume, { ...at(9), ...KEY, PREDASTORE_DISKS: disk });
+    try {
+      const command = async (...args: string[]) => (await start(volume, {}, args, PREDASTORE).ended).output;
+      expect(await command('status', '--wait')).toMatch(/^Healthy/m);
+      expect(JSON.parse(await command('rs', '--json'))).toMatchObject({ data_shards: 1, parity_shards: 1 });
+    } finally {
+      await node.stop();
+      await rm(disk, { recursive: true });
+    }
+  },
+  LIMIT_MS,
+);
+
+test(
   "a store starts again after fsGroup, unless its key was supplied, and MinIO's command adds no deletions",
   async () => {
     const volume = await newVolume();

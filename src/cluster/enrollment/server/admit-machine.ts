@@ -10,7 +10,7 @@
 import { timingSafeEqual } from 'node:crypto';
 import { invalidRequest } from '../../../contracts/s3-errors.ts';
 import { listenAddressesOf } from '../../free-addresses.ts';
-import { checkAddition, type Addition } from '../../layout/added-space.ts';
+import { checkAddition, checkUnattendedAddition, type Addition } from '../../layout/added-space.ts';
 import { withoutUndefined } from '../../../contracts/config/schema.ts';
 import { isLoopback } from '../../../base/core/ip-range.ts';
 import { withAutomaticMembers } from '../../members/member-plan.ts';
@@ -69,9 +69,11 @@ export async function admitMachine(
   if (request.step === 'probe') return probeMachine(parts, draft, sender);
   const { shared, files } = await collectNodeFiles(parts, draft.shardPort !== undefined);
   const config = validated(shared, draft);
-  // Only containers send `recovers`. They have no operator at hand, so the verdict asks afterwards.
-  const place = request.recovers === true ? undefined : placeOf(layout.config, draft, request);
-  const recordChoice = await checkAddition(parts, { place, parity: request.parity });
+  const place = recoveredNode === undefined ? placeOf(layout.config, draft, request) : undefined;
+  // Only containers send `recovers`.
+  const recordChoice = await (request.recovers === true
+    ? checkUnattendedAddition(parts, place)
+    : checkAddition(parts, { place, parity: request.parity }));
   if (request.step === 'check') {
     const natsServers = natsNodes(layout.config).map(({ natsServer }) => ({
       host: natsServer.host,

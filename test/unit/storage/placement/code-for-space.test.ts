@@ -1,7 +1,7 @@
 // Which erasure code a cluster chooses for its machines and disks, and when it leaves that to the operator.
 
-import { expect, test } from '@jest/globals';
-import { checkAddition } from '../../../../src/cluster/layout/added-space.ts';
+import { describe, expect, test } from '@jest/globals';
+import { checkAddition, checkUnattendedAddition } from '../../../../src/cluster/layout/added-space.ts';
 import { nextCodeOf, parityOutlookOf } from '../../../../src/storage/placement/code-for-space.ts';
 
 const GIB = 2 ** 30;
@@ -135,4 +135,48 @@ test.each([
   ['60/100|60/100', 10],
 ])('the mirror %s takes a machine of %i without a question', async (layout, size) => {
   await expect(joinMirror(layout, size)).resolves.toBeDefined();
+});
+
+/** A container adds a disk or a peer of `size` GiB. Resolves with the cluster record afterwards. */
+async function addUnattended(nodes, size: number, place: object, fields = {}) {
+  const erasure = { dataShards: 1, parityShards: 0 };
+  let record = { erasure, ...fields };
+  const parts = {
+    layout: {
+      config: { erasure, watermark: { full: 0, nearFull: 0.1 } },
+      record,
+      change: async (edit) => (record = edit(record)),
+    },
+    members: {
+      list: () => nodes,
+      ring: { record: { nodes: nodes.map(({ id }) => ({ id, state: 'active' })) } },
+    },
+    statusOf: (id: number) => Promise.resolve(nodes[id - 1].status),
+  };
+  const space = { totalBytes: size * GIB, availableBytes: size * GIB };
+  const recordChoice = await checkUnattendedAddition(parts, { ...place, space });
+  await recordChoice();
+  return record;
+}
+
+describe.each([
+  ['disk', { id: 1 }],
+  ['peer', { id: 2, host: 'new' }],
+])('a %s in the variables of a container', (_name, place) => {
+  test.each(['1/5', '75/100'])('gives %s parity, although a command would ask', async (layout) => {
+    expect(await addUnattended(cluster(layout), 100, place)).toHaveProperty('wantsParity', true);
+  });
+
+  test('is refused by a store that is too full for parity, until 1+0 is chosen', async () => {
+    const nodes = cluster('90/100');
+    await expect(addUnattended(nodes, 100, place)).rejects.toThrow(/nothing was added.*rs set 1\+0/);
+    const chosen = { reencoding: { started: 'then' } };
+    expect(await addUnattended(nodes, 100, place, chosen)).not.toHaveProperty('wantsParity');
+  });
+
+  test('gives an empty store parity on a file system that others have nearly filled', async () => {
+    const nodes = cluster('100');
+    Object.assign(nodes[0].status.disks[0], { room_bytes: GIB, free_bytes: GIB });
+    expect(await addUnattended(nodes, 100, place)).toHaveProperty('wantsParity', true);
+  });
 });
