@@ -84,7 +84,8 @@ test('three machines survive the loss of any one, and five with 3+2 that of two'
   expect(await wait()).toContain('Healthy: the cluster tolerates 1 node failure.');
   await expectCode('2+1');
   await writeDuringReboots(site.members);
-  await expectToSurvive(...site.members.map((machine) => [machine]));
+  site.saveConfigurations();
+  await eachDiskIsLost(site, await site.health());
 
   await growTo(5);
   await expectCode('2+1');
