@@ -253,10 +253,15 @@ export const TRANSPORT_STREAMS_MAX = 4096;
 /** Longest explanation that travels with an aborted stream. */
 export const TRANSPORT_ABORT_BYTES_MAX = 1 * KIB;
 /**
- * Inbound QUIC connections from one peer. It needs one, and a few more when it redials after a link failure
- * before the old ones time out. A new connection evicts the oldest.
+ * Gateway workers that have their own connections to other nodes. Further ones read remote shards through the
+ * main thread. Release 0.9.0 accepts only eight connections from a peer.
  */
-export const TRANSPORT_CONNECTIONS_PER_PEER_MAX = 8;
+export const DIALLING_WORKERS_MAX = 4;
+/**
+ * Inbound QUIC connections from one peer. Each of its threads needs one, and a few more when it redials after
+ * a link failure before the old ones time out. A new connection evicts the oldest.
+ */
+export const TRANSPORT_CONNECTIONS_PER_PEER_MAX = 8 * (1 + DIALLING_WORKERS_MAX);
 /** TLS sockets to one peer; further streams are queued. A socket costs about 50 KiB at either end. */
 export const TRANSPORT_SOCKETS_MAX = 2048;
 /** Idle channels (QUIC streams, TLS sockets) that one connection keeps for reuse. Further ones are closed. */

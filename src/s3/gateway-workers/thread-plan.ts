@@ -3,7 +3,7 @@
 
 import { availableParallelism } from 'node:os';
 import { invalidConfig } from '../../base/core/errors.ts';
-import { MIB } from '../../base/core/limits.ts';
+import { DIALLING_WORKERS_MAX, MIB } from '../../base/core/limits.ts';
 import { nativeCore } from '../../base/native/addon.ts';
 import { memoryLimitBytes } from '../../base/platform/process-usage.ts';
 import type { Config, NodeConfig } from '../../contracts/config/config.ts';
@@ -13,8 +13,6 @@ import { budgetBytesFor, readCacheBytesFor } from '../../net/admission/memory-bu
 const WORKER_BYTES = 160 * MIB;
 /** By default a node has no more than one worker for this much of its memory limit. */
 const MEMORY_PER_WORKER_BYTES = 1024 * MIB;
-/** Further workers have no connections of their own to other nodes. */
-const DEFAULT_WORKERS_MAX = 4;
 /** The main thread keeps more: it has all uploads, and the downloads for which a worker has no room. */
 const WORKERS_BUDGET_SHARE = 1 / 3;
 /** With less, a worker has no room to read ahead, and would send every long body one cell at a time. */
@@ -63,7 +61,7 @@ export function threadPlanOf(
 
 /** The other half of the cores is for the main thread, NATS, TLS and Node's pool. */
 function defaultWorkersOf({ cores, memoryBytes }: Machine): number {
-  const count = Math.floor(Math.min(cores / 2, memoryBytes / MEMORY_PER_WORKER_BYTES, DEFAULT_WORKERS_MAX));
+  const count = Math.floor(Math.min(cores / 2, memoryBytes / MEMORY_PER_WORKER_BYTES, DIALLING_WORKERS_MAX));
   // A single worker would only become the limit in place of the main thread.
   return count < 2 ? 0 : count;
 }

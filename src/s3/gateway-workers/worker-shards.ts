@@ -3,6 +3,7 @@
 
 import { releaseBody, type ByteRange } from '../../base/core/body.ts';
 import type { NodeId } from '../../base/core/ids.ts';
+import { DIALLING_WORKERS_MAX } from '../../base/core/limits.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { ShardOnDisks } from '../../base/core/shard-key.ts';
 import { lagFree } from '../../base/platform/clock.ts';
@@ -20,12 +21,6 @@ import type { ShardClient, ShardGetOutcome, ShardReads } from '../../storage/sha
 import type { Channel } from './channel.ts';
 import { relayedBody } from './downloads.ts';
 import type { MainMethods, Peer, PeerEvent, ReadSettings } from './protocol.ts';
-
-/**
- * A node keeps TRANSPORT_CONNECTIONS_PER_PEER_MAX connections of a peer, and some of them may be dead.
- * Further workers read the shards of other nodes through the main thread.
- */
-const DIALLING_WORKERS_MAX = 4;
 
 export interface WorkerShardsParts extends Runtime, Pick<ReadSettings, 'workers' | 'transport'> {
   readonly main: Channel<MainMethods>;

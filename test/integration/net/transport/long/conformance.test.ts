@@ -4,6 +4,7 @@ import { afterEach, describe, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { PredastoreError } from '../../../../../src/base/core/errors.ts';
 import {
+  DIALLING_WORKERS_MAX,
   TRANSPORT_CONNECTIONS_PER_PEER_MAX,
   TRANSPORT_CREDIT_BYTES,
   TRANSPORT_STREAMS_MAX,
@@ -56,6 +57,18 @@ test('quic: a member that dials repeatedly keeps its newest connections, and sta
     expect(await pair.connection.closed).toMatchObject({ code: 'peer-unreachable' });
     for (const connection of later)
       expect(await request({ ...pair, connection }, Buffer.from('x'))).toEqual(Buffer.from('x'));
+  } finally {
+    await pair.close();
+  }
+});
+
+test('quic: the main thread keeps its connection while every gateway worker redials', async () => {
+  const pair = await transportPair('quic', echo);
+  try {
+    const address = { host: HERE, port: pair.listener.port };
+    for (let dial = 0; dial < 3 * DIALLING_WORKERS_MAX; dial += 1)
+      await pair.client.connect(address, pair.server.self);
+    expect(await request(pair, Buffer.from('x'))).toEqual(Buffer.from('x'));
   } finally {
     await pair.close();
   }
