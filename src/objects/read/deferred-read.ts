@@ -47,6 +47,8 @@ export class DeferredRead implements OutgoingBody {
     this.#context = context;
     this.#plan = plan;
     this.#pin = this.isLong ? context.pins?.pin(plan.followed ?? plan) : undefined;
+    // Uploads and background work run on this thread, and yield to the short reads of all threads.
+    context.bodyTurns.begin(this.lengthBytes);
   }
 
   /** A short body is read at once, and needs none of the methods below. */

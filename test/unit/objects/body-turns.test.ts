@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { expect, test } from '@jest/globals';
 import { bodyOf } from '../../../src/base/core/body.ts';
 import { BodyTurns } from '../../../src/objects/body-turns.ts';
+import { DeferredRead } from '../../../src/objects/read/deferred-read.ts';
 import { openBlob } from '../../../src/objects/read/read-blob.ts';
 import { writeBlob } from '../../../src/objects/write/write-blob.ts';
 import { nextTurn } from '../../../src/base/platform/clock.ts';
@@ -101,6 +102,16 @@ test('a write of 4 KiB counts as a short body', async () => {
   const stores = new ObjectBench();
   expect(stores.context.bodyTurns.shortBodyAgeMs).toBe(Infinity);
   await stores.put('key', randomBytes(4 * KIB));
+  expect(stores.context.bodyTurns.shortBodyAgeMs).toBeLessThan(Infinity);
+});
+
+test('a short read counts as a short body although a gateway worker reads it', async () => {
+  const stores = new ObjectBench();
+  await stores.put('key', randomBytes(LONG));
+  const get = (range) => stores.objects.get({ ...stores.at('key'), conditions: {}, range, defersBody: true });
+  (await get(undefined)).body.release();
+  expect(stores.context.bodyTurns.shortBodyAgeMs).toBe(Infinity);
+  expect((await get('bytes=0-4111')).body).toBeInstanceOf(DeferredRead);
   expect(stores.context.bodyTurns.shortBodyAgeMs).toBeLessThan(Infinity);
 });
 
