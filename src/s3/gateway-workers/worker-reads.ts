@@ -4,17 +4,17 @@
 // The worker has its own read cache, its own share of the memory budget, and its own request slots, because
 // guests and tenants compete for this event loop as they do for that of the main thread.
 //
-// Invariant: a failure here is never the client's answer. If the reply has not begun, the request is
-// repeated on the main thread. If shards fail later, the main thread continues the body.
+// Invariant: a failure here is the client's answer only if it ends a long wait, which the main thread would
+// repeat. Otherwise that thread repeats the request, or continues the body if the reply has begun.
 
 import { present } from '../../base/core/assert.ts';
 import { BorrowedBufferBody, releaseBody, releasing, type OutgoingBody } from '../../base/core/body.ts';
 import type { BodyAdmission } from '../../base/core/body-admission.ts';
 import type { CollectedBytes } from '../../base/core/collected-bytes.ts';
-import { messageOf, PredastoreError } from '../../base/core/errors.ts';
-import { CELL_BYTES, RECLAIM_GRACE_MIN_MS } from '../../base/core/limits.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import { CELL_BYTES, RECLAIM_GRACE_MIN_MS, SHARD_IDLE_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { LinkLoad } from '../../base/core/link-load.ts';
-import type { Timer } from '../../base/platform/clock.ts';
+import { lagFree, type Timer } from '../../base/platform/clock.ts';
 import { loopUtilizationMeter } from '../../base/platform/process-usage.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { settled } from '../../base/platform/task.ts';
@@ -83,26 +83,35 @@ export class WorkerReads {
     { result, headers, read, listing, bytes }: CallAnswer,
     admission: BodyAdmission,
   ): Promise<CallReply | undefined> {
+    const clock = lagFree(this.#parts.clock);
+    const begunMs = clock.monotonicMs();
+    let reason = 'the shards are gone';
     try {
       if (listing !== undefined) {
         const request = parameters as RequestOf<'ListObjects'>;
         const page = finishListing(operation, request, listing, present(bytes, 'an excerpt'));
         return { result: Object.assign(result, page), headers };
       }
-      const { body, degradedShards } = await this.#open(present(read, 'a read'), bytes, admission);
-      if (degradedShards > 0) Object.assign(headers, { [DEGRADED_HEADER]: String(degradedShards) });
-      return { result, headers, body };
+      const found = await this.#open(present(read, 'a read'), bytes, admission);
+      if (found !== undefined) {
+        const { body, degradedShards } = found;
+        if (degradedShards > 0) Object.assign(headers, { [DEGRADED_HEADER]: String(degradedShards) });
+        return { result, headers, body };
+      }
     } catch (error) {
-      this.#parts.logger.debug('the main thread repeats a read', { operation, reason: messageOf(error) });
-      return undefined;
+      if (clock.monotonicMs() - begunMs >= SHARD_IDLE_TIMEOUT_MS) throw error;
+      reason = messageOf(error);
     }
+    this.#parts.logger.debug('the main thread repeats a read', { operation, reason });
+    return undefined;
   }
 
+  /** Resolves with undefined if the shards are gone, which they are after the object was replaced. */
   async #open(
     { order: { blobs, range, account }, id }: ReadOffer,
     exportedCipher: Uint8Array | undefined,
     admission: BodyAdmission,
-  ): Promise<FoundBody> {
+  ): Promise<FoundBody | undefined> {
     const long = id === undefined ? undefined : new LongRead(id, this.#parts);
     const context = long === undefined ? this.#context : { pins: { pin: () => long }, ...this.#context };
     const cache = this.#cachedReads && { reads: this.#cachedReads, account };
@@ -110,7 +119,10 @@ export class WorkerReads {
     try {
       const opening = openDownload(context, { blobs, range, admission, cache, isReplaced });
       const opened = opening instanceof Promise ? await opening : opening;
-      if (opened.kind === 'gone') throw new PredastoreError('shards-unavailable', 'the shards are gone');
+      if (opened.kind === 'gone') {
+        long?.release();
+        return undefined;
+      }
       const body = opened.read(exportedCipher && ObjectCipher.import(exportedCipher));
       return { body: long?.resuming(body) ?? body, degradedShards: opened.degradedShards };
     } catch (error) {
