@@ -109,10 +109,9 @@ export class CallServer {
   }
 
   #optionsOf(call: Call): Options {
-    const { signalId, node, upload, defersBody } = call;
-    const options: MutableOptions = { context: this.#contextOf(call), defersBody };
+    const { signalId, upload, defersBody } = call;
+    const options: MutableOptions = { context: this.#contextOf(call), defersBody, ...call.options };
     if (signalId !== undefined) options.signal = this.#signalOf(signalId);
-    if (node !== undefined) options.node = node;
     if (upload !== undefined) options.body = offeredBody(upload, this.#worker);
     return options;
   }

@@ -14,6 +14,7 @@ import type { LogLevel } from '../../base/platform/log.ts';
 import type { PressureKind } from '../../base/platform/pressure.ts';
 import type { ShardOnDisks, ShardKey } from '../../base/core/shard-key.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
+import type { CallOptions } from '../../net/client/call.ts';
 import type { TransportOptions } from '../../net/transport/create-transport.ts';
 import type { ReadOrder } from '../../objects/read/deferred-read.ts';
 import type { LentShard } from '../../storage/borrowed-shards.ts';
@@ -148,7 +149,8 @@ export interface Call {
   readonly contextId: number;
   /** Names the signal for `abort`. */
   readonly signalId: number | undefined;
-  readonly node: NodeId | undefined;
+  /** All other options, which are plain data. */
+  readonly options: Omit<CallOptions, 'context' | 'body' | 'signal'>;
   readonly upload: UploadOffer | undefined;
   /** See `OperationCall`. */
   readonly defersBody: boolean;

@@ -32,7 +32,7 @@ export class WorkerClient implements S3Client {
   }
 
   async call(operation: string, parameters: object, options: CallOptions): Promise<CallReply> {
-    const { context, body, signal, node } = options;
+    const { context, body, signal, ...plain } = options;
     try {
       if (signal?.aborted === true) throw new PredastoreError('cancelled', 'the caller gave up');
       const contextId = this.#ids.get(context) ?? this.#newId(context);
@@ -44,7 +44,7 @@ export class WorkerClient implements S3Client {
           context,
           contextId,
           signalId,
-          node,
+          options: plain,
           upload,
           defersBody,
         });
