@@ -7,15 +7,20 @@ import type { DigestClaim, IncomingBody, SenderSpeed } from '../../base/core/bod
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { CollectedBytes } from '../../base/core/collected-bytes.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
-import { afterTurn, type Clock } from '../../base/platform/clock.ts';
+import { afterTurn, lagFree, type Clock, type Timer } from '../../base/platform/clock.ts';
 import { movableBytes, type Channel } from './channel.ts';
 import { borrowPortion } from './portions.ts';
 import type { EncodedClaim, UploadOffer, UploadPortion, UploadRead, WorkerMethods } from './protocol.ts';
 
 /** A portion ends with the chunk that reaches this size. */
 const PORTION_BYTES = 256 * 1024;
-/** The same for a fast upload of an object, which is encoded in runs of this size. */
+/** The portions of a fast upload of an object end at multiples of this, as the runs of stripes do. */
 const FAST_PORTION_BYTES = 1024 * 1024;
+/**
+ * How long such a portion waits for its rest, because a short one costs the main thread as much as a full
+ * one. It is a fraction of the time after which a sender counts as slow (objects/write/metered-upload.ts).
+ */
+const FILL_MS = 50;
 /** The main thread cannot say that a sender has become slow while it waits for a portion. */
 const SLOW_READ_MS = 250;
 
@@ -57,6 +62,7 @@ class UploadReader implements SenderSpeed {
   #readBytes = 0;
   #sender: SenderSpeed | undefined;
   #askedMs = 0;
+  #fillTimer: Timer | undefined;
   #rejectRead: ((error: Error) => void) | undefined;
 
   constructor(body: IncomingBody, clock: Clock) {
@@ -75,7 +81,10 @@ class UploadReader implements SenderSpeed {
     return new Promise<UploadPortion>((resolve, reject) => {
       this.#rejectRead = reject;
       this.#gather().then(resolve, reject);
-    }).finally(() => (this.#rejectRead = undefined));
+    }).finally(() => {
+      this.#rejectRead = undefined;
+      this.#fillTimer?.cancel();
+    });
   }
 
   /** Fails a read that still waits for the client. */
@@ -83,16 +92,21 @@ class UploadReader implements SenderSpeed {
     this.#rejectRead?.(abandoned());
   }
 
-  /** Waits for one chunk, and adds those that are already there. The last bytes wait for the trailer. */
+  /**
+   * Waits for one chunk. It adds those that follow within FILL_MS, or for a slow sender those that are
+   * already there. The last bytes wait for the trailer.
+   */
   async #gather(): Promise<UploadPortion> {
     this.#chunks ??= this.#body.bytes[Symbol.asyncIterator]();
     const parts = new CollectedBytes(Infinity, Infinity);
-    const fullAtBytes = this.#readBytes + (this.isSlow ? PORTION_BYTES : FAST_PORTION_BYTES);
-    let turnEnd: Promise<undefined> | undefined;
-    while (this.#readBytes < fullAtBytes) {
+    const fullAtBytes =
+      this.#readBytes +
+      (this.isSlow ? PORTION_BYTES : FAST_PORTION_BYTES - (this.#readBytes % FAST_PORTION_BYTES));
+    let due: Promise<undefined> | undefined;
+    while (this.#readBytes < fullAtBytes || this.#isAllRead) {
       this.#next ??= this.#chunks.next();
-      const waits = parts.length === 0 || this.#readBytes === this.#body.lengthBytes;
-      const step = await (waits ? this.#next : Promise.race([this.#next, (turnEnd ??= endOfTurn())]));
+      const waits = parts.length === 0 || this.#isAllRead;
+      const step = await (waits ? this.#next : Promise.race([this.#next, (due ??= this.#whenDue())]));
       if (step === undefined) break;
       this.#next = undefined;
       if (step.done === true)
@@ -101,6 +115,19 @@ class UploadReader implements SenderSpeed {
       this.#readBytes += step.value.length;
     }
     return { bytes: this.#join(parts) };
+  }
+
+  get #isAllRead(): boolean {
+    return this.#readBytes === this.#body.lengthBytes;
+  }
+
+  /** Resolves when a portion that is not full has to leave. */
+  #whenDue(): Promise<undefined> {
+    return new Promise((resolve) => {
+      const end = (): void => resolve(undefined);
+      if (this.isSlow) afterTurn(end);
+      else this.#fillTimer = lagFree(this.#clock).after(FILL_MS, end);
+    });
   }
 
   /** Only a reader that borrows the chunks returns them to the pool. */
@@ -130,10 +157,6 @@ export function offeredBody(offer: UploadOffer, worker: Channel<WorkerMethods>):
   }
   const bytes = Object.assign(portions(), { borrow: (speed: SenderSpeed) => void (sender = speed) });
   return { lengthBytes, announced, bytes, claims: () => claims.map(decodeClaim) };
-}
-
-function endOfTurn(): Promise<undefined> {
-  return new Promise((resolve) => afterTurn(() => resolve(undefined)));
 }
 
 function encodeClaim(claim: DigestClaim): EncodedClaim {
