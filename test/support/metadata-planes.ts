@@ -37,6 +37,7 @@ type Overrides = Partial<
     | 'clock'
     | 'servers'
     | 'restores'
+    | 'recordKinds'
     | 'isForming'
     | 'isCarriedOver'
     | 'rollback'

@@ -1,22 +1,30 @@
 // The steps that bring the metadata of an earlier release to cluster version 6. Over a real nats-server.
 
-import { readFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger as logger } from '../../../src/base/platform/log.ts';
 import { systemRandom as random } from '../../../src/base/platform/random.ts';
+import { rebuildView } from '../../../src/cluster/node-recovery/shard-metadata.ts';
+import { RecoveryState } from '../../../src/features/recovery/recovery-state.ts';
+import { DELETING_STEPS } from '../../../src/contracts/deletion-holds.ts';
 import { decodeVersion } from '../../../src/metadata/records/record-codec.ts';
 import { answerPeers } from '../../../src/metadata/recovery/peer-views.ts';
 import { RECOVERY } from '../../../src/metadata/recovery/provisional-recovery.ts';
 import { METADATA_STREAM, VERSION_SUBJECT } from '../../../src/metadata/subjects.ts';
 import { clusterVersionOf } from '../../../src/net/bus/jetstream/subject-limits.ts';
 import { singleHeader } from '../../../src/net/bus/rpc/envelope.ts';
+import { FEATURE_RECORDS } from '../../../src/node/features.ts';
 import { migrate } from '../../../src/node/migrations/migrations.ts';
 import { MaintenanceState } from '../../../src/objects/maintenance/maintenance-state.ts';
-import { MetadataPlanes, removeClusterVersion } from '../../support/metadata-planes.ts';
+import { readBackup } from '../../../src/objects/recovery/backup-format.ts';
+import { verifyBackup } from '../../../src/objects/recovery/backup-loader.ts';
+import { dataDirectoryOf } from '../../../src/storage/data-directory/data-directory.ts';
+import { keysOf, MetadataPlanes, removeClusterVersion } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
+import { openGate } from '../../support/open-gate.ts';
 import { until } from '../../support/until.ts';
 
 jest.setTimeout(60_000);
@@ -91,6 +99,18 @@ async function start(self, changes = {}) {
     onWaiting: () => undefined,
   };
   await migrate({ ...parts, ...changes }, { clock, logger, random });
+}
+
+/** The steps that delete, and that a node would now admit. */
+async function admittedDeletions() {
+  const gate = openGate();
+  const state = await RecoveryState.start({
+    ...{ self: 1, gate, clock: systemClock, logger, metadata: opened.plane, connection: opened.bus.control },
+    ...{ disks: { held: { reason: () => '' } }, statuses: { of: async () => undefined } },
+  });
+  const admitted = DELETING_STEPS.filter((step) => gate.admit(step) !== undefined);
+  await state.stop();
+  return admitted;
 }
 
 test.each([0, 4, 5])('a cluster of version %i gets version 6, and remembers the earlier one', async (old) => {
@@ -181,6 +201,14 @@ test.each([
   expect((await fileOf(1)).notes.provisional).toBeUndefined();
 });
 
+test('an unaccepted recovery of version 4 still holds its deletions', async () => {
+  await clusterAt(4);
+  copyFileSync('test/golden/recovery/maintenance-v1-provisional.json', join(directory, '1.json'));
+  expect(await admittedDeletions()).toEqual(DELETING_STEPS);
+  await start(1);
+  expect([opened.plane.members.clusterVersion, await admittedDeletions()]).toEqual([6, []]);
+});
+
 function interrupt() {
   return Promise.reject(new Error('interrupted'));
 }
@@ -213,6 +241,40 @@ test.each([0, 4, 5])('a restore of version %i is provisional, and begins a histo
   expect(opened.plane.lineage.history.id).toMatch(/^[0-9a-f]{32}$/);
   await start(1);
   expect([opened.plane.members.clusterVersion, (await record())?.since]).toEqual([6, stream]);
+});
+
+// Releases 0.2.0, 0.3.0, 0.4.0, 0.8.0 and 0.9.0 wrote these files. No release had cluster version 1.
+test.each([
+  [2, 0],
+  [3, 0],
+  [4, 4],
+  [5, 5],
+  [6, undefined],
+])('a backup of cluster version %i opens whole, and holds deletions', async (version, earlier) => {
+  const copy = await verifyBackup(`test/golden/metadata-backup/cluster-version-${version}.copy`);
+  const target = { id: 1, directory: dataDirectoryOf(directory, 1) };
+  mkdirSync(target.directory.path);
+  // No node is scanned, so the records stay although their shards are absent.
+  await rebuildView({ target, copy, nodes: [], recordFiles: [], applies: true, completesUploads: false });
+  await (await streams()).delete(METADATA_STREAM);
+  await planes.close(opened);
+  opened = await planes.open(nats.urls, 1, target.directory.view, {
+    restores: true,
+    recordKinds: FEATURE_RECORDS,
+  });
+  await start(1, { removed: [2, 3] });
+
+  const { members, buckets } = opened.plane;
+  expect([members.clusterVersion, members.versionRecord.earlier?.version]).toEqual([6, earlier]);
+  expect(await admittedDeletions()).toEqual([]);
+  const snapshot = await opened.plane.snapshot();
+  const restored = new Set([...snapshot.records()].map(({ subject }) => subject));
+  snapshot.close();
+  const saved = [];
+  for await (const item of readBackup(copy.path)) if (item.kind === 'record') saved.push(item.subject);
+  expect(saved.filter((subject) => !restored.has(subject))).toEqual([]);
+  const { record: bucket } = await buckets.get('data-plain');
+  expect(await keysOf(opened.plane, bucket.id, { prefix: 'size/' })).toContain('size/1');
 });
 
 test('a restore by a release without marks is provisional while the shards are of the lost stream', async () => {
