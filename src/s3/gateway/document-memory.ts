@@ -21,6 +21,15 @@ export function memoryOfDocument(lengthBytes: number): number {
   return lengthBytes <= UNCOUNTED_BYTES_MAX ? 0 : Math.min(lengthBytes * MEMORY_PER_BYTE, MEMORY_BYTES_MAX);
 }
 
+/** Rejects with `overloaded` if the budget has no room. */
+export async function reserveIn(
+  budget: MemoryReserver | undefined,
+  accountId: string | undefined,
+  bytes: number,
+): Promise<readonly Release[]> {
+  return bytes > 0 && budget !== undefined ? [await budget(accountId, bytes)] : [];
+}
+
 /** A reply stays in memory until its client has read it. */
 export function releaseAfterReply(response: ServerResponse, reservations: readonly Release[]): void {
   for (const release of reservations) {

@@ -15,19 +15,25 @@ import type { ReceivedRequest } from '../../auth/signature-claim.ts';
 import type { SignatureV2Use } from '../../auth/sigv2.ts';
 import { SignatureVerifier, UNSIGNED_PAYLOAD, type Authentication } from '../../auth/sigv4.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
-import { deniedBecause, isS3Error, S3Error, type S3ErrorDetail } from '../../contracts/s3-errors.ts';
+import { deniedBecause, isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import { isReadableBucketName } from '../../contracts/snapshot-buckets.ts';
 import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
 import { BODY_IDLE_TIMEOUT_MS } from '../../base/core/limits.ts';
 import type { PressureGauge } from '../../base/platform/pressure.ts';
 import type { Random } from '../../base/platform/random.ts';
-import type { SpanAttributes, Tracer } from '../../base/platform/tracer.ts';
+import type { Tracer } from '../../base/platform/tracer.ts';
 import { crossOriginHeadersOf, serviceCrossOriginHeaders, STS_CROSS_ORIGIN } from './cross-origin.ts';
 import { EarlyStatus } from './early-status.ts';
 import { openGatedListener } from './gated-listener.ts';
 import { accessRecordOf, type AccessRecord } from './access-record.ts';
 import { CLIENT_CLOSED_STATUS } from '../../base/core/request-origin.ts';
-import { GatewayMetrics, type InFlight, InFlightWatch, RequestIds } from './running-requests.ts';
+import {
+  attributesOf,
+  GatewayMetrics,
+  type InFlight,
+  InFlightWatch,
+  RequestIds,
+} from './running-requests.ts';
 import { HandshakeFailures } from './handshake-failures.ts';
 import { HostNames, type HostNameOptions } from './host-names.ts';
 import { effectiveHeaders, readAsMinio } from './minio/signatures.ts';
@@ -45,7 +51,7 @@ import { isAdminCall, adminCall, type OperatorCheck } from './admin-calls.ts';
 import { PressureCheck } from './pressure-check.ts';
 import { IAM, STS } from './query/actions.ts';
 import { protocolOf } from './query/protocol.ts';
-import { readQueryCall } from './query/query-call.ts';
+import { formLengthOf, readQueryCall } from './query/query-call.ts';
 import { queryErrorReply } from './query/replies.ts';
 import { readControlCall } from './query/s3-control.ts';
 import { withoutDraining } from './request-document.ts';
@@ -55,13 +61,19 @@ import { parseTarget, type RequestTarget } from './request-target.ts';
 import { routeOf, UNSUPPORTED } from './routes.ts';
 import type { RequestContext } from './s3-client.ts';
 import type { HttpExchange } from './http-exchange.ts';
-import { sendError, sendReply } from './send-reply.ts';
+import { sendError, sendReply, withResource } from './send-reply.ts';
 import { requestOriginOf, senderResolver, type PortProxies, type SenderResolver } from './sender.ts';
 import { isSignInCall, signInCall } from './sign-in-calls.ts';
 import { expectsContinue, SocketBody } from './socket-body.ts';
 import type { TrafficMeter } from './traffic-meter.ts';
 import { withUnlistedProxy } from './unlisted-proxy.ts';
-import { releaseAfterReply, type MemoryReserver, type Release } from './document-memory.ts';
+import {
+  memoryOfDocument,
+  releaseAfterReply,
+  reserveIn,
+  type MemoryReserver,
+  type Release,
+} from './document-memory.ts';
 
 export interface GatewayOptions extends HostNameOptions, NodeRouteOptions {
   readonly credentials: CredentialSource;
@@ -270,12 +282,19 @@ export class RequestHandler {
     // Only its body shows whether a call to IAM withdraws access.
     if (service !== IAM) this.#pressure.check(exchange.response);
     requireHeaderSize(rawHeaders);
-    const { operation, target, authentication } = await (format === 'control'
-      ? readControlCall(exchange, entry, this.#verifier)
-      : readQueryCall(exchange, entry, body, this.#verifier));
-    if (service === IAM) this.#pressure.check(exchange.response, operation.name);
-    const context = contextOf(exchange, authentication, this.#options.clock.nowMs());
-    await this.#perform(exchange, entry, operation, { target, headers, authentication, context, body });
+    // The signature covers the form, so its caller is anonymous until it has been read.
+    const formBytes = format === 'control' ? 0 : formLengthOf(exchange.request);
+    const reservations = await reserveIn(this.#options.reserveMemory, undefined, memoryOfDocument(formBytes));
+    try {
+      const { operation, target, authentication } = await (format === 'control'
+        ? readControlCall(exchange, entry, this.#verifier)
+        : readQueryCall(exchange, entry, body, this.#verifier));
+      if (service === IAM) this.#pressure.check(exchange.response, operation.name);
+      const context = contextOf(exchange, authentication, this.#options.clock.nowMs());
+      await this.#perform(exchange, entry, operation, { target, headers, authentication, context, body });
+    } finally {
+      releaseAfterReply(exchange.response, reservations);
+    }
   }
 
   async #answerSite(
@@ -492,21 +511,6 @@ function closingOf(socket: Socket): AbortSignal {
 }
 
 /**
- * Uses OpenTelemetry's attribute names. Keys are omitted, because traces may have other readers than the log.
- */
-function attributesOf({ operation, method, bucket, requestId }: InFlight, status: number): SpanAttributes {
-  return {
-    'rpc.system': 'aws-api',
-    'rpc.method': operation,
-    'http.request.method': method,
-    'http.response.status_code': status,
-    'aws.request_id': requestId,
-    // An invalid name can be a presigned URL whose `?` was encoded.
-    ...(isReadableBucketName(bucket) && { 'aws.s3.bucket': bucket }),
-  };
-}
-
-/**
  * AWS checks access before it reads a document, so that anonymous callers get AccessDenied, not MalformedXML.
  */
 function deniedIfMalformed(error: unknown): unknown {
@@ -567,18 +571,4 @@ function sendRefusal(exchange: HttpExchange, error: S3Error): MaybePromise<void>
   if (protocol !== undefined) return sendReply(exchange, queryErrorReply(protocol, error, requestId), {});
   if (site !== undefined) return sendReply(exchange, site.errorReply(error, requestId), {});
   return sendError(exchange, error, (request.url ?? '/').split('?', 1)[0] ?? '/');
-}
-
-/** Adds the name of the missing resource to the error, as AWS does. */
-function withResource(error: S3Error, entry: InFlight): S3Error {
-  const detail = (fields: Readonly<Record<string, string>>): S3ErrorDetail => ({
-    fields: { ...fields, ...error.fields },
-    headers: error.headers,
-  });
-  if (error.code === 'NoSuchKey' && error.fields['Key'] === undefined)
-    return new S3Error(error.code, error.message, detail({ Key: entry.key }), error);
-  if (error.code === 'NoSuchBucket') {
-    return new S3Error(error.code, error.message, detail({ BucketName: entry.bucket }), error);
-  }
-  return error;
 }

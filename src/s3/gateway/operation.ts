@@ -20,7 +20,7 @@ import type { RequestContext, S3Client } from './s3-client.ts';
 import type { SocketBody } from './socket-body.ts';
 import { describeUpload } from './upload.ts';
 import type { XmlElement } from './xml.ts';
-import { memoryOfDocument, type MemoryReserver, type Release } from './document-memory.ts';
+import { memoryOfDocument, reserveIn, type MemoryReserver, type Release } from './document-memory.ts';
 
 /** The reply to the client. At most one of `xml` and `stream` is set. */
 export interface GatewayReply {
@@ -260,20 +260,24 @@ export class GatewayRequest {
     const { headers = this.headers, limitBytes = documentLimitsOf(name).bytes } = options;
     if (headers['content-length'] === undefined && headers['transfer-encoding'] === undefined)
       return undefined;
-    const { authentication, http, target, admitAnonymous } = this.#parts;
+    const { authentication, http, target } = this.#parts;
     if (target.level === 'bucket' && http.method === 'PUT') refuseChunks(authentication);
     const body = describeUpload(headers, authentication, this.#parts.body);
-    if (this.isAnonymous) await admitAnonymous?.(name, target.bucket);
+    if (this.isAnonymous) await this.admitAnonymous(name);
     if (body.lengthBytes > limitBytes) throw options.tooLong?.() ?? messageTooLong(limitBytes);
     await this.reserve(memoryOfDocument(body.lengthBytes));
     return body;
   }
 
+  /** Rejects if no body could make this operation succeed for an anonymous caller. */
+  async admitAnonymous(name: OperationName): Promise<void> {
+    await this.#parts.admitAnonymous?.(name, this.bucket);
+  }
+
   /** Reserves memory until the reply is sent. Rejects with `overloaded` if there is none. */
   async reserve(bytes: number): Promise<void> {
     const { reserveMemory, reservations, context } = this.#parts;
-    if (bytes > 0 && reserveMemory !== undefined)
-      reservations.push(await reserveMemory(context.accountId, bytes));
+    reservations.push(...(await reserveIn(reserveMemory, context.accountId, bytes)));
   }
 
   /** Whether the client sent the request over TLS. */

@@ -11,6 +11,8 @@ import {
   type Metrics,
 } from '../../base/platform/metrics.ts';
 import type { Random } from '../../base/platform/random.ts';
+import type { SpanAttributes } from '../../base/platform/tracer.ts';
+import { isReadableBucketName } from '../../contracts/snapshot-buckets.ts';
 import type { RequestContext } from './s3-client.ts';
 
 const FIRST_NOTICE_MS = 5_000;
@@ -205,4 +207,22 @@ export class GatewayMetrics {
   sent(bytes: number): void {
     if (bytes > 0) this.#sent.add(bytes);
   }
+}
+
+/**
+ * Uses OpenTelemetry's attribute names. Keys are omitted, because traces may have other readers than the log.
+ */
+export function attributesOf(
+  { operation, method, bucket, requestId }: InFlight,
+  status: number,
+): SpanAttributes {
+  return {
+    'rpc.system': 'aws-api',
+    'rpc.method': operation,
+    'http.request.method': method,
+    'http.response.status_code': status,
+    'aws.request_id': requestId,
+    // An invalid name can be a presigned URL whose `?` was encoded.
+    ...(isReadableBucketName(bucket) && { 'aws.s3.bucket': bucket }),
+  };
 }

@@ -3,7 +3,7 @@
 import type { OutgoingHttpHeaders } from 'node:http';
 import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
 import { abandon } from '../../base/core/body.ts';
-import type { S3Error } from '../../contracts/s3-errors.ts';
+import { S3Error, type S3ErrorDetail } from '../../contracts/s3-errors.ts';
 import { sendableText } from './header-text.ts';
 import { sentCodeOf } from './mountpoint-errors.ts';
 import { sandboxHeaders } from './object-sandbox.ts';
@@ -12,6 +12,7 @@ import type { HttpExchange } from './http-exchange.ts';
 import { endWith, sendBody } from './send-body.ts';
 import { endAfterDraining, unreadBodyOf } from './socket-body.ts';
 import { escapeXml, leaf, XML_DECLARATION } from './xml.ts';
+import type { InFlight } from './running-requests.ts';
 
 /**
  * The reason phrases in which AWS differs from Node.js. In a reply without a body, the Java SDK finds
@@ -138,4 +139,18 @@ function writeHead(
     const { 'Content-Length': length, ...others } = headers;
     exchange.response.writeHead(status, { ...others, 'Content-Length': length });
   } else exchange.response.writeHead(status, headers);
+}
+
+/** Adds the name of the missing resource to the error, as AWS does. */
+export function withResource(error: S3Error, entry: InFlight): S3Error {
+  const detail = (fields: Readonly<Record<string, string>>): S3ErrorDetail => ({
+    fields: { ...fields, ...error.fields },
+    headers: error.headers,
+  });
+  if (error.code === 'NoSuchKey' && error.fields['Key'] === undefined)
+    return new S3Error(error.code, error.message, detail({ Key: entry.key }), error);
+  if (error.code === 'NoSuchBucket') {
+    return new S3Error(error.code, error.message, detail({ BucketName: entry.bucket }), error);
+  }
+  return error;
 }

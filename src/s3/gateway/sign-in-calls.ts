@@ -9,6 +9,7 @@ import { documentLimitsOf } from '../../contracts/document-limits.ts';
 import type { OperationName } from '../../contracts/operations.ts';
 import { deniedBecause, S3Error } from '../../contracts/s3-errors.ts';
 import { jsonParameters, jsonReply } from './admin-calls.ts';
+import { memoryOfDocument } from './document-memory.ts';
 import type { GatewayReply, GatewayRequest, Operation } from './operation.ts';
 import { readText } from './request-document.ts';
 
@@ -41,6 +42,7 @@ export function signInCall(method: string, url: string, hasConsole: boolean): Op
 async function answer(request: GatewayRequest, name: (typeof NAMES)[number]): Promise<GatewayReply> {
   const body = request.upload();
   if (body.lengthBytes > documentLimitsOf(name).bytes) throw new S3Error('MaxMessageLengthExceeded');
+  await request.reserve(memoryOfDocument(body.lengthBytes));
   const parameters = jsonParameters(await readText(body, 'InvalidRequest'), name);
   const origin = name !== 'ListSignInProviders' && {
     console_origin: request.url.slice(0, -request.rawTarget.length),

@@ -44,6 +44,7 @@ export async function postObject(request: GatewayRequest): Promise<GatewayReply>
   const headers = formHeaders(form.fields);
   const members = { ...readFields(signed, 'PutObject', headers), Key: fields.get('key') ?? '' };
   // A short file is read whole, before the store admits the upload.
+  if (policy === undefined) await signed.admitAnonymous('PutObject');
   await signed.reserve(Math.min(lengthBytes, FORM_FILE_BUFFER_BYTES_MAX));
   const file = await fileOf(form, source, boundary, lengthBytes);
   if (policy !== undefined) checkFileLength(policy, file.lengthBytes);

@@ -83,6 +83,12 @@ export function shownPath(url: string): string {
   return url.replace(/\?.*/, '').split('/', PATH_SEGMENTS_SHOWN_MAX).map(shown).join('/');
 }
 
+/** The most that `readQueryCall` reads of this request. */
+export function formLengthOf({ headers }: IncomingMessage): number {
+  if (headers['transfer-encoding'] !== undefined) return FORM_BYTES_MAX;
+  return Math.min(Number(headers['content-length'] ?? 0), FORM_BYTES_MAX);
+}
+
 async function readForm({ headers }: IncomingMessage, body: SocketBody): Promise<Buffer> {
   const tooLarge = (cause?: unknown): S3Error =>
     new S3Error('ValidationError', `The request is larger than ${FORM_BYTES_MAX} bytes.`, {}, cause);

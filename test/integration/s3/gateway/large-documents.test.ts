@@ -3,6 +3,8 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { createHash } from 'node:crypto';
 import { admitAnonymousDocument } from '../../../../src/s3/service/access/anonymous-documents.ts';
+import { systemRandom } from '../../../../src/base/platform/random.ts';
+import { ConsolePages } from '../../../../src/s3/gateway/console-pages.ts';
 import { BenchClient } from '../../../support/bench-client.ts';
 import { ObjectBench } from '../../../support/object-bench.ts';
 import { benchOn } from '../../../support/service-bench.ts';
@@ -14,6 +16,7 @@ import {
 } from '../../../support/test-gateway.ts';
 import { REGION, signedHead } from '../../../support/test-signer.ts';
 import { until } from '../../../support/until.ts';
+import { formBody, formHead } from '../../../support/upload-form.ts';
 import { Admission } from '../../../../src/net/admission/admission.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
@@ -30,6 +33,8 @@ beforeAll(async () => {
   const { parts } = bench;
   gateway = await startGateway({
     client: new BenchClient(bench),
+    console: new ConsolePages({ directory: 'unused', region: REGION, random: systemRandom }),
+    plainCustomerKeys: true,
     reserveMemory: admission.reserveDocument,
     admitAnonymous: (name, bucket) => admitAnonymousDocument(parts, name, bucket),
   });
@@ -55,6 +60,11 @@ async function send(
 function begun(line: string, body: string, anonymous = false): Promise<RawReply> {
   const [method, target] = line.split(' ');
   return send(method, target, { body, anonymous, length: 2_000_000 });
+}
+
+function allow(Action: string): Promise<RawReply> {
+  const Statement = { Effect: 'Allow', Principal: '*', Action, Resource: 'arn:aws:s3:::photos/open/*' };
+  return send('PUT', '/photos?policy=', { body: JSON.stringify({ Statement }) });
 }
 
 const codeOf = ({ body }: RawReply) => /<Code>(\w+)</.exec(body)?.[1];
@@ -128,15 +138,60 @@ describe('documents', () => {
   });
 
   test('of anonymous callers are read only where the bucket may allow the operation', async () => {
-    const allow = (Action: string) => {
-      const Statement = { Effect: 'Allow', Principal: '*', Action, Resource: 'arn:aws:s3:::photos/open/*' };
-      return send('PUT', '/photos?policy=', { body: JSON.stringify({ Statement }) });
-    };
     expect(codeOf(await begun('POST /nowhere?delete', '', true))).toBe('NoSuchBucket');
     expect((await allow('s3:GetObject')).status).toBe(204);
     expect(codeOf(await begun('POST /photos?delete', '', true))).toBe('AccessDenied');
     await allow('s3:DeleteObject');
     const reply = await send('POST', '/photos?delete', { body: deletion(['open/k']), anonymous: true });
     expect(reply.body).toContain('<Deleted><Key>open/k</Key>');
+  });
+});
+
+describe('forms', () => {
+  async function replyTo(request: string | Buffer): Promise<RawReply> {
+    const connection = await RawConnection.open(gateway.port);
+    connection.send(request);
+    return connection.reply().finally(() => connection.close());
+  }
+
+  async function withFullBudget(check: () => Promise<void>): Promise<void> {
+    const releases = [];
+    for (let bytes = 2 ** 20; bytes >= 1024; bytes /= 2)
+      expect(() => {
+        for (;;) releases.push(admission.reserveDocument(undefined, bytes));
+      }).toThrow();
+    await check().finally(() => releases.forEach((release) => release()));
+  }
+
+  const FORM = 'content-type: application/x-www-form-urlencoded\r\n';
+  const IAM = 'authorization: AWS4-HMAC-SHA256 Credential=KEY/20270101/us-east-1/iam/aws4_request\r\n';
+  const sized = (text) => `content-length: ${text.length}\r\n\r\n${text}`;
+  const chunked = (text) =>
+    `transfer-encoding: chunked\r\n\r\n${text.length.toString(16)}\r\n${text}\r\n0\r\n\r\n`;
+  const post = (path, headers, body) => replyTo(`POST ${path} HTTP/1.1\r\nhost: h\r\n${headers}${body}`);
+
+  test.each([
+    ['STS', '/', FORM, sized],
+    ['STS without a length', '/', FORM, chunked],
+    ['IAM', '/', FORM + IAM, sized],
+    ['the sign-in', '/-/sign-in/FinishSignIn', '', sized],
+  ])('of %s need room in the budget if they may be long', async (_name, path, headers, framed) => {
+    const [ifFull, ifRead] = path === '/' ? ['Throttling', 'InvalidAction'] : ['SlowDown', 'InvalidRequest'];
+    const [long, short] = [framed('x'.repeat(40_000)), sized('x')];
+    await withFullBudget(async () => {
+      expect(codeOf(await post(path, headers, long))).toBe(ifFull);
+      expect(codeOf(await post(path, headers, short))).toBe(ifRead);
+    });
+    expect(codeOf(await post(path, headers, long))).toBe(ifRead);
+  });
+
+  test('without a signature take memory only where the bucket may allow an upload', async () => {
+    const body = formBody({ key: 'open/form' }, { bytes: Buffer.alloc(40_000) });
+    const upload = () => replyTo(Buffer.concat([Buffer.from(formHead(body.length)), body]));
+    await allow('s3:GetObject');
+    await withFullBudget(async () => expect(codeOf(await upload())).toBe('AccessDenied'));
+    await allow('s3:PutObject');
+    await withFullBudget(async () => expect(codeOf(await upload())).toBe('SlowDown'));
+    expect((await upload()).status).toBe(204);
   });
 });
