@@ -14,7 +14,7 @@ import { until } from '../../support/until.ts';
 const WAIT_MS = 120_000;
 const ENABLED = { Status: 'Enabled' } as const;
 const REFILL = ['replication', 'verify', '--refill', '--site', 'edge'];
-const [DISCARD, SEND_BACK] = documentedCommands('recovery.md', 'From a second site', 2);
+const [SAVE, SEND_BACK, DISCARD, WAIT] = documentedCommands('recovery.md', 'From a second site', 4);
 
 jest.setTimeout(2 * WAIT_MS);
 let machines: Machines;
@@ -74,17 +74,25 @@ async function edgeContents(): Promise<string[]> {
 async function loseEdgeDisk(): Promise<void> {
   const path = join(edge.directory, `disk${(disks += 1)}`);
   mkdirSync(path);
-  await edge.json('disk', 'add', path);
+  await edge.json('disk', 'add', path, '--no-parity');
   await edge.json('disk', 'remove', String(disks - 1), '--force');
 }
 
-/** Follows the page. Resolves with the outcome of its second step. */
+/** Follows the page. Resolves with the outcome of the first refill, and what the edge had before the discard. */
 async function getBack() {
-  await new Terminal(edge, { '--all': '--all --yes' }).run(DISCARD);
+  const damaged = new Terminal(edge, { '--all': '--all --yes' });
+  await damaged.run(SAVE);
   const lists = readdirSync(edge.directory).filter((name) => name.startsWith('lost-'));
   const file = join(edge.directory, lists.toSorted().at(-1));
-  const terminal = new Terminal(centre, { 'lost-20261130-101500.json': file, 'sleep 5': 'sleep 0.2' });
-  return { file, ...(await terminal.try(SEND_BACK)) };
+  const second = new Terminal(centre, { 'lost-20261130-101500.json': file, 'sleep 5': 'sleep 0.2' });
+  const refill = await second.try(SEND_BACK);
+  const waiting = async () => (await centre.json('replication', 'list', '--site', 'edge')).versions;
+  await until(async () => (await waiting()).length === 0, WAIT_MS);
+  const refilled = await edgeContents();
+  const discard = await damaged.run(DISCARD);
+  await second.try(SEND_BACK);
+  await second.run(WAIT);
+  return { file, refilled, discard, ...refill };
 }
 
 /** Three deletions by version id at the edge, which the centre does not follow. */
@@ -143,17 +151,28 @@ test('the lost versions return and no others, also after a second loss', async (
     ...['copies/old-report before versioning*', 'copies/report original*'],
   ]);
   await deleteVersions('');
+  await put(atEdge, 'copies', 'unreplicated', 'only at the edge');
   await loseEdgeDisk();
   expected.splice(3, 0, 'photos/rolled-back good*', 'photos/undeleted needed*');
   const first = await getBack();
-  expect(first).toMatchObject({ code: 0, stderr: 'Queued 7 versions for edge; 0 cannot be sent.\n' });
+  expect(first).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('Queued 7 versions for edge; 1 cannot be sent.'),
+    refilled: [...expected, expect.stringMatching(/^copies\/unreplicated /)],
+    // The snapshot holds two of them.
+    discard: expect.stringContaining('Discarded 3 objects; 0 kept.'),
+  });
   expect(await edgeContents()).toEqual(expected);
 
   await loseEdgeDisk();
-  expect(await getBack()).toMatchObject({ code: 0, stderr: expect.stringContaining('Queued 7 versions') });
+  const second = await getBack();
+  expect(second).toMatchObject({
+    ...{ code: 0, stderr: 'Queued 7 versions for edge; 0 cannot be sent.\n', refilled: expected },
+    discard: expect.stringContaining('Discarded 0 objects; 0 kept.'),
+  });
   const repeated = await centre.run(
     ['predastore', ...REFILL, '--lost', '-', '--json'],
-    readFileSync(first.file, 'utf8'),
+    readFileSync(second.file, 'utf8'),
   );
   expect([repeated.code, JSON.parse(repeated.stdout).state]).toEqual([0, 'copying']);
   await caughtUp();
