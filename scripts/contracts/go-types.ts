@@ -5,8 +5,8 @@
 //     if its zero value differs from its absence.
 //  2. The name of a type follows from its member's name, so a new operation renames nothing. If two different
 //     structures get one name, the generator fails and asks for an entry in TYPE_NAMES.
-//  3. What release 0.8.0 declared by hand keeps its types, except for the conditions of writes, and stays
-//     comparable if it was.
+//  3. What release 0.8.0 declared by hand keeps its types, except for the conditions and version ids of
+//     writes, and stays comparable if it was.
 
 import type { AnyShape, JsonSchema } from '../../src/contracts/shape.ts';
 
@@ -108,8 +108,14 @@ const ZERO_IS_ABSENT = new Set([
 const EMPTY_IS_A_VALUE =
   /^((Lifecycle|Replication)Rule\w*\.Prefix|Redirect\.ReplaceKey\w+|Condition\.KeyPrefixEquals|UpdateRoleInput\.Description)$/;
 
-/** The conditions of writes and deletions. An ETag that the program has lost must not remove one. */
-const WRITE_CONDITION = /^(?!(Get|Head)Object).*If(None)?Match$|^ObjectIdentifier\.ETag$/;
+/**
+ * The members that restrict a write or a deletion to one object, and what their absence means. An ETag or a
+ * version id that the program has lost must not remove that restriction.
+ */
+const RESTRICTIONS: readonly (readonly [names: RegExp, absence: string])[] = [
+  [/^(?!(Get|Head)Object).*If(None)?Match$|^ObjectIdentifier\.ETag$/, 'no condition'],
+  [/^(?!(Get|Head)Object).*\.VersionId$/, 'the current version'],
+];
 
 /** The `Date` of a lifecycle rule stays text, because the node returns it in any form that it was given. */
 const TIME =
@@ -136,7 +142,7 @@ export class GoTypes {
       return {
         name,
         type: FIELD_TYPES[`${parent}.${member}`] ?? pointer + this.#typeOf(site, shape),
-        about: aboutOf(shape.schema, isSent && WRITE_CONDITION.test(`${parent}.${member}`)),
+        about: aboutOf(shape.schema, absenceOfRestriction(site)),
         ...(name !== member && { jsonName: member }),
         omitsZero: isSent && !shape.needed,
       };
@@ -171,11 +177,16 @@ function layoutOf(fields: readonly GoField[]): string {
     .join();
 }
 
-function needsPointer({ parent, member, isSent }: Site, { schema, parts }: AnyShape): boolean {
+function absenceOfRestriction({ parent, member, isSent }: Site): string | undefined {
+  return RESTRICTIONS.find(([names]) => isSent && names.test(`${parent}.${member}`))?.[1];
+}
+
+function needsPointer(site: Site, { schema, parts }: AnyShape): boolean {
+  const { parent, member, isSent } = site;
   if (parts.members !== undefined) return true;
   if (!isSent || SMALL_NUMBER.test(member) || ZERO_IS_ABSENT.has(member)) return false;
   if (schema['type'] === 'string')
-    return [EMPTY_IS_A_VALUE, WRITE_CONDITION].some((names) => names.test(`${parent}.${member}`));
+    return EMPTY_IS_A_VALUE.test(`${parent}.${member}`) || absenceOfRestriction(site) !== undefined;
   return schema['type'] === 'boolean' || Number(schema['minimum']) <= 0;
 }
 
@@ -198,9 +209,9 @@ function plainTypeOf(site: Site, schema: JsonSchema): string {
   }
 }
 
-function aboutOf(schema: JsonSchema, isCondition: boolean): string | undefined {
+function aboutOf(schema: JsonSchema, absence: string | undefined): string | undefined {
   const values = schema['enum'] as readonly string[] | undefined;
   const sentences = [schema['description'] as string | undefined, values && `Values: ${values.join(', ')}.`];
-  if (isCondition) sentences.push('Nil means no condition, and an empty string is refused.');
+  if (absence !== undefined) sentences.push(`Nil means ${absence}, and an empty string is refused.`);
   return sentences.filter((sentence) => sentence !== undefined).join(' ') || undefined;
 }

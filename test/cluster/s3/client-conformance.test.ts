@@ -5,7 +5,12 @@ import { afterAll, afterEach, beforeAll, describe } from '@jest/globals';
 import { TEST_KEYS } from '../../support/cluster.ts';
 import { Bench } from '../../support/conformance/bench.ts';
 import { describeCancellations } from '../../support/conformance/cancellations.ts';
-import { describeIterators, describeReader, describeValues } from '../../support/conformance/conveniences.ts';
+import {
+  describeEmptyVersion,
+  describeIterators,
+  describeReader,
+  describeValues,
+} from '../../support/conformance/conveniences.ts';
 import { describeCommandDownloads, describeDownloads } from '../../support/conformance/downloads.ts';
 import { describeEachClient } from '../../support/conformance/drivers.ts';
 import { describeFailures } from '../../support/conformance/failures.ts';
@@ -30,6 +35,7 @@ describeEachClient((startDriver, language) => {
     describe('an upload', () => describeUploads(bench));
     describe('an iterator', () => describeIterators(bench));
     describe('a built value', () => describeValues(bench));
+    describe('an empty version id', () => describeEmptyVersion(bench));
     if (language === 'Go') describe('a reader', () => describeReader(bench));
     describe('a failure', () => describeFailures(bench));
     describe('a cancellation', () => describeCancellations(bench));

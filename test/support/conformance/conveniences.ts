@@ -1,4 +1,5 @@
-// Scenarios of the conformance suite: the iterators, tags as a map, the source of a copy, and Go's reader.
+// Scenarios of the conformance suite: the iterators, tags as a map, the source of a copy, an empty version id,
+// and Go's reader.
 
 import { randomUUID } from 'node:crypto';
 import { beforeAll, describe, expect, test } from '@jest/globals';
@@ -118,6 +119,29 @@ export function describeValues(bench) {
       { Bucket: 'plain', Key: 'x/y', VersionId: '' },
     ])
       expect(await copy(bench.newObject(), source)).toMatchObject(INVALID);
+  });
+}
+
+export function describeEmptyVersion(bench) {
+  const Retention = { Mode: 'GOVERNANCE', RetainUntilDate: '2100-01-01T00:00:00Z' };
+  const VersionId = '';
+
+  test.each([
+    ['DeleteObject', {}],
+    ['PutObjectTagging', { Tagging: { TagSet: [] } }],
+    ['DeleteObjectTagging', {}],
+    ['PutObjectAcl', { ACL: 'private' }],
+    ['PutObjectRetention', { Retention }],
+    ['PutObjectLegalHold', { LegalHold: { Status: 'OFF' } }],
+    ['RestoreObject', {}],
+    ['UpdateObjectEncryption', { ObjectEncryption: { SSEKMS: { KMSKeyArn: 'key' } } }],
+    ['DeleteObjects', undefined],
+  ])('is refused by %s', async (operation, members) => {
+    const { Bucket, Key } = await bench.stored(small, 'versioned');
+    const input = members ? { Key, VersionId, ...members } : { Delete: { Objects: [{ Key, VersionId }] } };
+    const { error } = await bench.driver.start(operation, { Bucket, ...input }).done;
+    expect(error?.message).toMatch(/VersionId|Version id/);
+    expect(await bench.get({ Bucket, Key })).toEqual(readOf(small));
   });
 }
 

@@ -1,5 +1,5 @@
 // Uses what release 0.9.0 declared by hand, and its types for objects, exactly. It only has to compile.
-// The one difference is that the conditions of writes and deletions are pointers.
+// The one difference is that the conditions and version ids of writes and deletions are pointers.
 
 package predastore
 
@@ -81,8 +81,8 @@ func _(in HeadObjectInput, out GetObjectOutput) {
 }
 
 func _(in DeleteObjectInput, out DeleteObjectOutput) {
-	each[string](&in.Bucket, &in.Key, &in.VersionId, &in.IdempotencyKey, &out.VersionId)
-	each[*string](&in.IfMatch)
+	each[string](&in.Bucket, &in.Key, &in.IdempotencyKey, &out.VersionId)
+	each[*string](&in.IfMatch, &in.VersionId)
 	each[bool](&out.DeleteMarker)
 	canBeCompared[DeleteObjectInput]()
 	canBeCompared[DeleteObjectOutput]()

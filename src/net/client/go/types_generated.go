@@ -1149,8 +1149,8 @@ type DeleteObjectInput struct {
 	// string is refused.
 	IfMatch *string `json:",omitzero"`
 	// The version to delete permanently. Absent: the current one; a versioned bucket adds a delete
-	// marker.
-	VersionId string `json:",omitzero"`
+	// marker. Nil means the current version, and an empty string is refused.
+	VersionId *string `json:",omitzero"`
 	// Delete only if last modified at this time: RFC 3339 or RFC 9110, compared to the second.
 	IfMatchLastModifiedTime time.Time `json:",omitzero"`
 	// Delete only if the size matches.
@@ -1183,8 +1183,9 @@ type DeleteObjectTaggingInput struct {
 	RequestPayer string `json:",omitzero"`
 	// When that version was made: ISO 8601 with milliseconds.
 	ReplicaModified time.Time `json:",omitzero"`
-	// The version, `null` for the one without an id; absent: the current one.
-	VersionId string `json:",omitzero"`
+	// The version, `null` for the one without an id; absent: the current one. Nil means the current
+	// version, and an empty string is refused.
+	VersionId *string `json:",omitzero"`
 	// IdempotencyKey makes the write run at most once in an hour, and lets the client retry it.
 	IdempotencyKey string `json:"-"`
 }
@@ -3157,8 +3158,8 @@ type ObjectIdentifier struct {
 	// Deletes only this one; as IfMatch of DeleteObject. Nil means no condition, and an empty string is
 	// refused.
 	ETag *string `json:",omitzero"`
-	// Version to delete permanently.
-	VersionId string `json:",omitzero"`
+	// Version to delete permanently. Nil means the current version, and an empty string is refused.
+	VersionId *string `json:",omitzero"`
 	// Delete only if last modified at this time.
 	LastModifiedTime time.Time `json:",omitzero"`
 	// Delete only if the size matches.
@@ -3629,8 +3630,9 @@ type PutObjectAclInput struct {
 	Key string
 	// `requester` accepts the charges of a Requester Pays bucket.
 	RequestPayer string `json:",omitzero"`
-	// Version of the object; absent: the current one.
-	VersionId string `json:",omitzero"`
+	// Version of the object; absent: the current one. Nil means the current version, and an empty
+	// string is refused.
+	VersionId *string `json:",omitzero"`
 	// Canned ACL: private, public-read, public-read-write, authenticated-read, aws-exec-read,
 	// bucket-owner-read, bucket-owner-full-control.
 	ACL string `json:",omitzero"`
@@ -3801,8 +3803,9 @@ type PutObjectLegalHoldInput struct {
 	RequestPayer string `json:",omitzero"`
 	// When that version was made: ISO 8601 with milliseconds.
 	ReplicaModified time.Time `json:",omitzero"`
-	// The version, `null` for the one without an id; absent: the current one.
-	VersionId string `json:",omitzero"`
+	// The version, `null` for the one without an id; absent: the current one. Nil means the current
+	// version, and an empty string is refused.
+	VersionId *string `json:",omitzero"`
 	// Places or lifts a legal hold.
 	LegalHold LegalHold
 	// IdempotencyKey makes the write run at most once in an hour, and lets the client retry it.
@@ -3897,8 +3900,9 @@ type PutObjectRetentionInput struct {
 	RequestPayer string `json:",omitzero"`
 	// When that version was made: ISO 8601 with milliseconds.
 	ReplicaModified time.Time `json:",omitzero"`
-	// The version, `null` for the one without an id; absent: the current one.
-	VersionId string `json:",omitzero"`
+	// The version, `null` for the one without an id; absent: the current one. Nil means the current
+	// version, and an empty string is refused.
+	VersionId *string `json:",omitzero"`
 	// Both fields, or neither to remove the retention.
 	Retention Retention
 	// Bypasses GOVERNANCE retention. Ignored unless the caller has s3:BypassGovernanceRetention.
@@ -3925,8 +3929,9 @@ type PutObjectTaggingInput struct {
 	RequestPayer string `json:",omitzero"`
 	// When that version was made: ISO 8601 with milliseconds.
 	ReplicaModified time.Time `json:",omitzero"`
-	// The version, `null` for the one without an id; absent: the current one.
-	VersionId string `json:",omitzero"`
+	// The version, `null` for the one without an id; absent: the current one. Nil means the current
+	// version, and an empty string is refused.
+	VersionId *string `json:",omitzero"`
 	// The new tags, which replace all current ones.
 	Tagging Tagging
 	// IdempotencyKey makes the write run at most once in an hour, and lets the client retry it.
@@ -4209,8 +4214,9 @@ type RestoreObjectInput struct {
 	Key string
 	// `requester` accepts the charges of a Requester Pays bucket.
 	RequestPayer string `json:",omitzero"`
-	// The version, `null` for the one without an id; absent: the current one.
-	VersionId string `json:",omitzero"`
+	// The version, `null` for the one without an id; absent: the current one. Nil means the current
+	// version, and an empty string is refused.
+	VersionId *string `json:",omitzero"`
 	// Restore duration and tier. Validated but unused, because no object is archived.
 	RestoreRequest *RestoreRequest `json:",omitzero"`
 }
@@ -4692,8 +4698,9 @@ type UpdateObjectEncryptionInput struct {
 	Key string
 	// `requester` accepts the charges of a Requester Pays bucket.
 	RequestPayer string `json:",omitzero"`
-	// The version, `null` for the one without an id; absent: the current one.
-	VersionId string `json:",omitzero"`
+	// The version, `null` for the one without an id; absent: the current one. Nil means the current
+	// version, and an empty string is refused.
+	VersionId *string `json:",omitzero"`
 	// The new encryption.
 	ObjectEncryption ObjectEncryption
 	// IdempotencyKey makes the write run at most once in an hour, and lets the client retry it.
