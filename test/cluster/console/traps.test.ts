@@ -427,9 +427,10 @@ account_id = "${OPERATORS}"`;
       const Bucket = await newBucket('downloads', {
         [name]: 'x',
         'ä/': '',
-        'ä/one/x': 'one',
         'ä/two/x': 'two',
       });
+      // The archive has the stored bytes. A browser that tried to decode these would fail.
+      await s3.putObject({ Bucket, Key: 'ä/one/x', Body: Buffer.from('one'), ContentEncoding: 'gzip' });
       const download = async (chosen) => {
         await go(tenant, `#bucket/${Bucket}/`);
         await tenant.getByLabel(`Choose ${chosen}`).check();

@@ -19,6 +19,8 @@ const ARCHIVE_BYTES_MAX = 1024 ** 3;
 const LINK_LIFE_S = 3600;
 /** Browsers drop downloads that start in a burst. */
 const START_INTERVAL_MS = 300;
+/** The browser would decode an object with a `Content-Encoding`, and save more bytes than its listed size. */
+const AS_STORED = { 'response-content-encoding': 'identity' };
 
 /** The reply is always a file, whatever the media type of the object is. */
 export function downloadLink(session: Session, { bucket, key }: Place, version = ''): string {
@@ -26,6 +28,7 @@ export function downloadLink(session: Session, { bucket, key }: Place, version =
   return session.linkTo(bucket, key, LINK_LIFE_S, {
     'response-content-disposition': `attachment; filename*=UTF-8''${name}`,
     'response-content-type': 'application/octet-stream',
+    ...AS_STORED,
     ...(version !== '' && { versionId: version }),
   });
 }
@@ -69,7 +72,7 @@ async function archiveOf(
   for (const { key, tag, modified } of entries) {
     onProgress(`Fetched ${files.length.toLocaleString()} of ${entries.length.toLocaleString()} …`);
     const { blob } = await session
-      .s3({ method: 'GET', bucket, key, headers: { 'if-match': `"${tag}"` }, as: 'blob' })
+      .s3({ method: 'GET', bucket, key, query: AS_STORED, headers: { 'if-match': `"${tag}"` }, as: 'blob' })
       .catch((error: unknown) => {
         const reason = isRefusal(error, 'PreconditionFailed')
           ? 'It was changed meanwhile.'
