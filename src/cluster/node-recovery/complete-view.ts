@@ -2,13 +2,13 @@
 // (objects/recovery/later-writes.ts).
 //
 // Invariant: the work is done on a copy. The view is moved aside only for a finished copy that has changed,
-// and that copy counts as rebuilt, so no node takes its revisions for those of the lost stream.
+// and that copy counts as rebuilt, so no node takes its revisions for those of the lost stream. One rename
+// exchanges them, because a start that found no view would rebuild the metadata from the shards alone.
 
-import { copyFile, rename, rm } from 'node:fs/promises';
+import { copyFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isReplicationScope } from '../../auth/policy/key-scope.ts';
 import { makePrivateDirectory } from '../../base/platform/atomic-file.ts';
-import { systemFiles } from '../../base/platform/files.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { parsed } from '../../contracts/stored-fields.ts';
 import { RECOVERY_SUBJECT, recoveryFields } from '../../metadata/recovery/provisional-recovery.ts';
@@ -23,7 +23,7 @@ import {
 } from '../../objects/recovery/later-writes.ts';
 import { keylessObjects } from '../../objects/recovery/keyless-objects.ts';
 import type { NamedKeys } from '../../objects/recovery/name-list.ts';
-import { moveAside } from '../../storage/data-directory/move-aside.ts';
+import { replaceContent } from '../../storage/data-directory/move-aside.ts';
 import type { StoreKeys } from '../../storage/data-directory/node-keys.ts';
 import { gather, type ScanReport, type StoppedNode } from './shard-metadata.ts';
 import { isoTimeMs } from '../../base/core/time-text.ts';
@@ -74,10 +74,7 @@ export async function completeView(
     });
     if (report !== undefined) await plan.publish(report, isRepeated);
     if (!isChanged) return report;
-    await systemFiles.syncDirectory(made);
-    await moveAside(directory.view, clock);
-    await rename(made, directory.view);
-    await systemFiles.syncDirectory(directory.metadata);
+    await replaceContent(directory.view, join(made, VIEW_FILE), clock);
     return report;
   } finally {
     await rm(working, { recursive: true, force: true });
