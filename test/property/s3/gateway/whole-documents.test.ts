@@ -171,7 +171,13 @@ function send(line, text, call, minioDialect) {
   const target = parseTarget(`/photos/${path}`);
   const authentication = { kind: 'signed', payload: UNSIGNED_PAYLOAD };
   const parts = { http: { method, headers }, headers, target, authentication, body, minioDialect };
-  const request = new GatewayRequest({ ...parts, context: {}, entry: {}, client: { call } });
+  const request = new GatewayRequest({
+    ...parts,
+    context: {},
+    entry: {},
+    reservations: [],
+    client: { call },
+  });
   return routeOf(method, target, headers, minioDialect).handle(request);
 }
 
