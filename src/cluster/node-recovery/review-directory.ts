@@ -15,7 +15,7 @@ import {
   writeMetadataLabel,
   writePointer,
 } from '../../storage/data-directory/metadata-location.ts';
-import { moveAside } from '../../storage/data-directory/move-aside.ts';
+import { keepAside } from '../../storage/data-directory/move-aside.ts';
 import { clusterFingerprint } from '../../storage/disks/disk-records.ts';
 import { nodeKeyIn, type DiskDescription } from '../disks/history/disk-description.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
@@ -142,7 +142,7 @@ export function planLayout(
         ? 'write a layout of this machine alone, which that of any other node replaces'
         : `write the layout of ${layout.changed} with node ${layout.machines.map(({ id }) => id).join(', ')}`,
     run: async () => {
-      if (pathExists(layoutCopyFile(directory))) await moveAside(layoutCopyFile(directory), runtime.clock);
+      if (pathExists(layoutCopyFile(directory))) await keepAside(layoutCopyFile(directory), runtime.clock);
       await writeLayoutCopy(directory, layout);
     },
   });

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import { latestFirst } from '../../metadata/recovery/history-order.ts';
-import { moveAside } from '../../storage/data-directory/move-aside.ts';
+import { keepAside } from '../../storage/data-directory/move-aside.ts';
 import { storeIdAt } from '../../storage/disks/disk-probe.ts';
 import {
   clusterFingerprint,
@@ -58,7 +58,7 @@ export async function reviewDisks(review: Review): Promise<ReviewedDisks> {
     steps.push({
       text: `write the list of disks: ${list.disks.map((entry) => pathOf(entry, directory)).join(', ')}`,
       run: async () => {
-        if (existsSync(directory.diskListFile)) await moveAside(directory.diskListFile, review.runtime.clock);
+        if (existsSync(directory.diskListFile)) await keepAside(directory.diskListFile, review.runtime.clock);
         await writeDiskList(directory, list);
       },
     });

@@ -18,6 +18,12 @@ export async function moveAside(path: string, clock: Clock): Promise<string> {
   return aside;
 }
 
+/** Gives a file that is about to be replaced a second name, so that its own name never vanishes. */
+export async function keepAside(file: string, clock: Clock): Promise<void> {
+  await link(file, asidePathOf(file, clock));
+  await systemFiles.syncDirectory(dirname(file));
+}
+
 /**
  * Moves the content of a directory aside, and puts `file` in the place of the entry with its name. After a
  * crash at any moment, the directory has either the old or the new file. Two renames of directories would
