@@ -61,16 +61,13 @@ export function recordsReplicas({ initiated }: UploadRecord, version: VersionRec
 
 /**
  * Why the parts, in the order of their numbers, may be only a piece of the object. Undefined if the last one
- * ends it: it is too small for another to follow, or it is shorter than the several equal parts before it.
+ * is too small for another to follow. Any larger size proves nothing, because parts may differ in size.
  */
 export function doubtAboutParts(parts: readonly PartRecord[]): string | undefined {
   const gap = parts.findIndex(({ number }, at) => number !== at + 1);
   if (gap >= 0) return `part ${gap + 1} is missing`;
-  const sizes = parts.map(({ size }) => size);
-  const last = sizes.pop() ?? 0;
-  // A client that divides an object evenly sends parts that differ by one byte.
-  const isRemainder = sizes.length > 1 && sizes.every((size) => size === sizes[0] && size > last + 1);
-  return last < PART_BYTES_MIN || isRemainder ? undefined : `parts after part ${parts.length} may be missing`;
+  const last = parts.at(-1)?.size ?? 0;
+  return last < PART_BYTES_MIN ? undefined : `parts after part ${parts.length} may be missing`;
 }
 
 export function lastPartTime(parts: readonly PartRecord[]): string {

@@ -54,7 +54,7 @@ const SECTIONS: Readonly<Record<string, readonly [string, string]>> = {
   ],
   'left-open': [
     'Uploads that stay open, and that no lifecycle rule aborts',
-    'They do not block the acceptance. If the owner of one confirms its size, run "predastore recovery complete --upload ID --force". Then free the space of the others with "predastore recovery abort --all".',
+    'They do not block the acceptance, although those that may lack parts can have been complete objects. If the owner of one confirms its size, run "predastore recovery complete --upload ID --force". Then free the space of the others with "predastore recovery abort --all".',
   ],
   lost: ['Objects that cannot be read', '"predastore lost list" has the details.'],
   unrestored: ['Later writes that could not be restored', 'Upload them again, unless they were deleted.'],

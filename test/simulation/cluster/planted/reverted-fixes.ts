@@ -129,7 +129,7 @@ const HISTORY: Bugs = {
   ],
   // It also makes objects of uploads whose last parts were never sent.
   'truncated-upload-completed': [
-    ['src/objects/recovery/upload-outcomes.ts', 'last < PART_BYTES_MIN || isRemainder', 'true'],
+    ['src/objects/recovery/upload-outcomes.ts', 'last < PART_BYTES_MIN', 'true'],
   ],
   // A restored archive runs its rules at once.
   'copy-deletes': [['src/metadata/recovery/rollback-rules.ts', 'self.isCopy === true', 'false']],

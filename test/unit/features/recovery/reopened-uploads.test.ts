@@ -287,7 +287,8 @@ test('an upload of an archive stays open', async () => {
 describe.each([
   ['a small last part', [8, 8, 1], true],
   ['one small part', [4], true],
-  ['a remainder after equal parts', [64, 64, 30], true],
+  ['a shorter part that another may follow', [64, 64, 30], false],
+  ['a part of the least size after equal parts', [8, 8, 5], false],
   ['equal parts', [8, 8], false],
   ['one part that another may follow', [5], false],
   ['parts of any size', [7, 9, 6], false],
