@@ -31,7 +31,7 @@ export interface ActivationPlan {
   readonly self: NodeId;
   readonly directory: DataDirectory;
   readonly isInRing: () => boolean;
-  /** Chooses the code 1+0. Resolves with false if the cluster has parity, which it keeps. */
+  /** Chooses the code 1+0. Resolves with false if the cluster has parity, or was asked for it since the join. */
   readonly declineParity: () => Promise<boolean>;
   readonly changeRing: (request: RequestOf<'AdminMembership'>) => Promise<unknown>;
 }
@@ -61,9 +61,7 @@ export async function activate(
       const { v: _, declinesParity, ...placement } = marker;
       // A second node in the ring would bring parity, so the choice comes first.
       if (declinesParity === true && !(await declineParity()))
-        logger.warn(
-          '--no-parity has no effect, because the cluster has got parity since this machine joined',
-        );
+        logger.warn('--no-parity has no effect, because parity was chosen since this machine joined');
       if (!isInRing()) await changeRing({ action: 'add', node: self, ...placement });
       await rm(file);
     } catch (error) {

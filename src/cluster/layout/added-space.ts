@@ -1,13 +1,16 @@
 // Settles the question of parity before a disk or a machine is added, so that no store spreads its objects
 // without parity unless its operator has chosen that.
 //
-// Invariant: a refusal changes nothing, and names the usable space and the option of each choice.
+// Invariants:
+//   1. A refusal changes nothing, and names the usable space and the option of each choice.
+//   2. Of two choices that have not taken effect yet, the later one holds.
 
 import { bytesText } from '../../base/core/amounts.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { SpaceStat } from '../../base/platform/files.ts';
 import { fullBytesOf, watermarksOn } from '../../base/platform/space-account.ts';
+import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import type { MemberTable } from '../../metadata/tables/member-table.ts';
 import { codeName, codeOf, type BlobLayout } from '../../storage/placement/blob-layout.ts';
@@ -43,6 +46,8 @@ export interface Addition {
   readonly place: (Omit<AddedSpace, 'bytes'> & { readonly space: SpaceStat | undefined }) | undefined;
   /** What the operator has asked for, if anything. */
   readonly parity: boolean | undefined;
+  /** A machine that joins. Its node stores `--no-parity` when it starts, so that a failed join chooses nothing. */
+  readonly startsLater?: boolean;
 }
 
 /** Stores the choice, and resolves with a sentence for the operator if the store is about to get parity. */
@@ -62,7 +67,7 @@ export class NoRoomForParity extends S3Error {
 /** Changes nothing. Rejects with `InvalidRequest` if the operator has to choose, or has chosen in vain. */
 export async function checkAddition(
   parts: AddedSpaceParts,
-  { place, parity }: Addition,
+  { place, parity, startsLater }: Addition,
 ): Promise<RecordChoice> {
   const { layout, members } = parts;
   const code = codeOf(layout.config.erasure);
@@ -71,15 +76,11 @@ export async function checkAddition(
     await requireRoomForMirror(parts, { place, parity });
     return NO_CHOICE;
   }
-  if (parity === false)
-    return async () => {
-      if (await declineParity(parts)) return undefined;
-      throw invalidRequest('The cluster has just got parity. Omit --no-parity.');
-    };
+  if (parity === false) return () => wantNoParity(parts, startsLater === true);
   const outlook = place && (await outlookWith(parts, place, parity === true));
   if (outlook?.obstacle === 'too-full' || (outlook?.obstacle !== undefined && parity !== true))
     throw invalidRequest(`${CAUSES[outlook.obstacle]}, so nothing was changed. ${choicesOf(outlook)}`);
-  return outlook === undefined && parity === undefined ? NO_CHOICE : () => wantParity(parts, outlook);
+  return outlook === undefined && parity === undefined ? NO_CHOICE : () => wantParity(parts, outlook, parity);
 }
 
 /**
@@ -98,12 +99,29 @@ export async function checkUnattendedAddition(
   return () => wantParity(parts, outlook);
 }
 
-async function wantParity({ layout }: AddedSpaceParts, outlook?: ParityOutlook): Promise<string | undefined> {
-  await layout.change((record) => ({ ...record, wantsParity: true }));
+async function wantParity(
+  { layout, members }: AddedSpaceParts,
+  outlook: ParityOutlook | undefined,
+  parity?: boolean,
+): Promise<string | undefined> {
+  const changed = await layout.change((record) =>
+    hasAutomaticCode(members, record) ? { ...record, wantsParity: true } : record,
+  );
+  if (!hasAutomaticCode(members, changed)) {
+    // A code was chosen since the check.
+    requireAgreement(codeOf(changed.erasure), parity);
+    return undefined;
+  }
   return (
     outlook &&
     `The store now gives its objects parity, with the code ${codeName(outlook.code)}, and about ${bytesText(outlook.bytesWithParity)} of objects fit. "predastore status --wait" waits until all have it.`
   );
+}
+
+async function wantNoParity(parts: AddedSpaceParts, startsLater: boolean): Promise<undefined> {
+  if (startsLater) await parts.layout.change(({ wantsParity: _, ...record }) => record);
+  else if (!(await declineParity(parts)))
+    throw invalidRequest('The cluster has just got parity. Omit --no-parity.');
 }
 
 function requireAgreement(code: BlobLayout, parity: boolean | undefined): void {
@@ -172,14 +190,25 @@ function usableBytesOf({ layout }: AddedSpaceParts, { totalBytes, availableBytes
 }
 
 /** Ends the automatic choice with 1+0. Resolves with false, and changes nothing, if there is parity. */
-export async function declineParity({ layout, members, clock }: AddedSpaceParts): Promise<boolean> {
+async function declineParity(
+  { layout, members, clock }: AddedSpaceParts,
+  isOverruled: (record: ClusterRecord) => boolean = () => false,
+): Promise<boolean> {
   const started = new Date(clock.nowMs()).toISOString();
-  const { erasure } = await layout.change((record) =>
-    record.erasure.parityShards === 0 && hasAutomaticCode(members, record)
+  const changed = await layout.change((record) =>
+    record.erasure.parityShards === 0 && hasAutomaticCode(members, record) && !isOverruled(record)
       ? withCode(record, record.erasure, started, 'operator')
       : record,
   );
-  return erasure.parityShards === 0;
+  return changed.erasure.parityShards === 0 && !hasAutomaticCode(members, changed);
+}
+
+/**
+ * Like `declineParity`, for the first start after `join --no-parity`. That join has removed `wantsParity`, so
+ * the field comes from a later command.
+ */
+export function declineParityAtStart(parts: AddedSpaceParts): Promise<boolean> {
+  return declineParity(parts, ({ wantsParity }) => wantsParity === true);
 }
 
 function choicesOf(outlook: ParityOutlook): string {

@@ -73,7 +73,7 @@ export async function admitMachine(
   // Only containers send `recovers`.
   const recordChoice = await (request.recovers === true
     ? checkUnattendedAddition(parts, place)
-    : checkAddition(parts, { place, parity: request.parity }));
+    : checkAddition(parts, { place, parity: request.parity, startsLater: true }));
   if (request.step === 'check') {
     const natsServers = natsNodes(layout.config).map(({ natsServer }) => ({
       host: natsServer.host,
@@ -84,8 +84,7 @@ export async function admitMachine(
     return { listeners, natsServers, ports: await portPlanOf(parts, draft), ...confirmed };
   }
   const node = nodeId(idIn(await tokens.change(claim)));
-  // The new node stores `--no-parity` when it starts, because that choice must not outlast a failed join.
-  const ofParity = request.parity === false ? undefined : await recordChoice();
+  const ofParity = await recordChoice();
   const current = await layout.change(withAutomaticMembers);
   logger.info('a machine has used a join token and receives the keys', { tokenId, member: node, host });
   // Weight and domain go into the ring. In the file they would become outdated by `predastore node set`.

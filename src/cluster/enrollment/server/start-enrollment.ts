@@ -9,7 +9,7 @@ import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
 import { openS3Authority, pemOf } from '../../../net/pki/s3-authority.ts';
 import type { ServedCertificate } from '../../../net/pki/served-certificate.ts';
 import { activate } from '../../layout/activation.ts';
-import { declineParity } from '../../layout/added-space.ts';
+import { declineParityAtStart } from '../../layout/added-space.ts';
 import { tokenKeyOf } from '../tokens/join-token.ts';
 import { withoutOldTokens } from '../tokens/token-rules.ts';
 import type { EnrollmentParts } from './enrollment-parts.ts';
@@ -69,7 +69,13 @@ export async function startEnrollment(plan: EnrollmentPlan, runtime: Runtime): P
     },
     endpoint: certificate && new JoinEndpoint(parts, certificate).answer,
     enterRing: (changeRing) => {
-      const entry = { self, directory, isInRing, changeRing, declineParity: () => declineParity(parts) };
+      const entry = {
+        self,
+        directory,
+        isInRing,
+        changeRing,
+        declineParity: () => declineParityAtStart(parts),
+      };
       tasks.push(activate(entry, { clock, random, logger }, stopping.signal));
     },
     stop: async () => {

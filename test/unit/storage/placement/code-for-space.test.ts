@@ -1,7 +1,12 @@
 // Which erasure code a cluster chooses for its machines and disks, and when it leaves that to the operator.
 
-import { describe, expect, test } from '@jest/globals';
-import { checkAddition, checkUnattendedAddition } from '../../../../src/cluster/layout/added-space.ts';
+import { beforeEach, describe, expect, test } from '@jest/globals';
+import {
+  checkAddition,
+  checkUnattendedAddition,
+  declineParityAtStart,
+} from '../../../../src/cluster/layout/added-space.ts';
+import { hasAutomaticCode } from '../../../../src/cluster/layout/code-choice.ts';
 import { nextCodeOf, parityOutlookOf } from '../../../../src/storage/placement/code-for-space.ts';
 
 const GIB = 2 ** 30;
@@ -178,5 +183,54 @@ describe.each([
     const nodes = cluster('100');
     Object.assign(nodes[0].status.disks[0], { room_bytes: GIB, free_bytes: GIB });
     expect(await addUnattended(nodes, 100, place)).toHaveProperty('wantsParity', true);
+  });
+});
+
+describe('of two choices of parity', () => {
+  let parts;
+  const space = { totalBytes: 100 * GIB, availableBytes: 100 * GIB };
+  const check = (parity: boolean, id: number) =>
+    checkAddition(parts, { place: { id, host: `new-${id}`, space }, parity, startsLater: id > 1 });
+  const choose = async (parity: boolean, id: number) => (await check(parity, id))();
+
+  beforeEach(() => {
+    const [nodes, erasure] = [cluster('100'), { dataShards: 1, parityShards: 0 }];
+    const stored = { record: { erasure } };
+    parts = {
+      layout: {
+        config: { erasure, watermark: { full: 0, nearFull: 0.1 } },
+        change: async (edit) => (stored.record = edit(stored.record)),
+      },
+      members: {
+        cluster: stored,
+        list: () => nodes,
+        ring: { record: { nodes: [{ id: 1, state: 'active' }] } },
+      },
+      statusOf: () => Promise.resolve(nodes[0].status),
+      clock: { nowMs: () => 0 },
+    };
+  });
+
+  test('--parity wins over a join with --no-parity whose node starts later', async () => {
+    await choose(false, 2);
+    await choose(true, 3);
+    expect(await declineParityAtStart(parts)).toBe(false);
+    expect(hasAutomaticCode(parts.members)).toBe(true);
+    expect(parts.members.cluster.record.wantsParity).toBe(true);
+  });
+
+  test('a join with --no-parity wins over an earlier --parity, once its node starts', async () => {
+    await choose(true, 2);
+    await choose(false, 3);
+    expect(hasAutomaticCode(parts.members)).toBe(true);
+    expect(await declineParityAtStart(parts)).toBe(true);
+    expect(hasAutomaticCode(parts.members)).toBe(false);
+  });
+
+  test('--parity fails if that node starts between its check and its change', async () => {
+    await choose(false, 2);
+    const recordChoice = await check(true, 3);
+    await declineParityAtStart(parts);
+    await expect(recordChoice()).rejects.toThrow(/code 1\+0/);
   });
 });
