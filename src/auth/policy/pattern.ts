@@ -6,7 +6,14 @@
 //   2. A variable without a value matches nothing. An unknown variable makes the statement `unsupported`.
 //   3. Matching takes at most (length of pattern x length of text) steps and never recurses.
 
-import { ANY_ONE, ANY_RUN, matchesUnits, patternUnits, type PatternUnits } from '../../base/core/wildcard.ts';
+import {
+  ANY_ONE,
+  ANY_RUN,
+  characterLength,
+  matchesUnits,
+  patternUnits,
+  type PatternUnits,
+} from '../../base/core/wildcard.ts';
 
 /** The request's value of one condition key; undefined if it has none. Keys are in lower case. */
 export type RequestValue = string | readonly string[] | undefined;
@@ -51,6 +58,7 @@ const ESCAPES: ReadonlySet<string> = new Set(['*', '?', '$']);
 const KEY_WITH_SLASH = /^arn:[^/]*\/\/.*[^/*?]/s;
 
 export class Pattern {
+  readonly text: string;
   /** Names of the variables, lower case. */
   readonly variables: readonly string[];
   /** The pattern names a variable that can never have a value. */
@@ -71,6 +79,7 @@ export class Pattern {
           pieces: [{ kind: 'units' as const, units: patternUnits(source, rules.wildcards) }],
           malformed: false,
         };
+    this.text = text;
     this.#pieces = pieces;
     this.#ignoreCase = rules.ignoreCase === true;
     this.malformed = malformed;
@@ -101,12 +110,13 @@ export class Pattern {
   /** Whether it could match a text that begins with `beginning`, whatever variables stand for. */
   couldBegin(beginning: string): boolean {
     if (this.#units === undefined) return true;
-    for (let at = 0; at < beginning.length; at += 1) {
-      const unit = this.#units[at];
-      if (unit === ANY_RUN) return true;
-      if (unit === undefined || (unit !== ANY_ONE && unit !== beginning.charCodeAt(at))) return false;
+    let at = 0;
+    for (const unit of this.#units) {
+      if (at >= beginning.length || unit === ANY_RUN) return true;
+      if (unit !== ANY_ONE && unit !== beginning.charCodeAt(at)) return false;
+      at += unit === ANY_ONE ? characterLength(beginning, at) : 1;
     }
-    return true;
+    return at >= beginning.length;
   }
 
   /** Whether it matches every text that begins with `beginning`. */

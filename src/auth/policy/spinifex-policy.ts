@@ -3,7 +3,7 @@
 //
 // Invariants:
 //   1. A statement allows nothing that it does not allow in the Go version, and denies all that it denies
-//      there. The exception is `?`, which matches a character here and a byte there.
+//      there. question-marks.ts ensures that for `?`, which matches a byte there.
 //   2. Where the Go version lacks a value that the request has, an Allow must hold both with and without it,
 //      and a Deny applies in either case.
 
@@ -20,6 +20,7 @@ import {
 import { NO_STATEMENT } from './enforceable.ts';
 import { Pattern, type RequestValue, type RequestValues } from './pattern.ts';
 import { Principals } from './principal.ts';
+import { withBothReadings } from './question-marks.ts';
 import { openSpinifexDocument } from './spinifex-document.ts';
 import type { Matcher, Statement } from './statement.ts';
 import { storeActions } from './store-requests.ts';
@@ -71,7 +72,11 @@ export function parseSpinifexEndpointPolicy(text: string): Policy {
 
 function compile(parse: (text: string) => Policy, Version: unknown, statements: readonly Json[]): Policy {
   const policy = parse(JSON.stringify({ Version, Statement: statements.map(withPlainConditions) }));
-  const compiled = policy.statements.map(withBucketList).flatMap(withGoValues).flatMap(withNamelessCallers);
+  const compiled = policy.statements
+    .map((statement) => withBothReadings(statement, Version === VERSION_WITH_VARIABLES))
+    .map(withBucketList)
+    .flatMap(withGoValues)
+    .flatMap(withNamelessCallers);
   return { ...policy, statements: compiled };
 }
 

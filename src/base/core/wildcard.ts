@@ -23,6 +23,11 @@ export function patternUnits(text: string, wildcards: boolean): PatternUnits {
   return units;
 }
 
+/** The number of code units of the character at an index. An emoji has two. */
+export function characterLength(text: string, at: number): number {
+  return (text.codePointAt(at) ?? 0) > 0xffff ? 2 : 1;
+}
+
 /** Returns whether `text` as a whole matches. */
 export function matchesUnits(pattern: PatternUnits, text: string): boolean {
   let p = 0;
@@ -37,7 +42,7 @@ export function matchesUnits(pattern: PatternUnits, text: string): boolean {
       p += 1;
     } else if (unit !== undefined && (unit === ANY_ONE || unit === text.charCodeAt(t))) {
       p += 1;
-      t += 1;
+      t += unit === ANY_ONE ? characterLength(text, t) : 1;
     } else if (starAt >= 0) {
       p = starAt + 1;
       resumeAt += 1;

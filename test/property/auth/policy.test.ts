@@ -16,7 +16,10 @@ const ACCOUNT = '111111111111';
 const nothing = (): undefined => undefined;
 
 /** Texts of few letters, so that patterns have something to match. */
-const text = fc.string({ unit: fc.constantFrom('a', 'b', '/', 'é', '*', '?', '$', '{', '}'), maxLength: 12 });
+const text = fc.string({
+  unit: fc.constantFrom('a', 'b', '/', 'é', '😀', '*', '?', '$', '{', '}'),
+  maxLength: 12,
+});
 
 describe('patterns', () => {
   test('match like the equivalent regular expression', () => {
@@ -26,13 +29,18 @@ describe('patterns', () => {
           .replace(/[.*+?^${}()|[\]\\]/g, '\\$&')
           .replaceAll('\\*', '[^]*')
           .replaceAll('\\?', '[^]');
-        const expected = new RegExp(`^${escaped}$`).test(subject);
+        const expected = new RegExp(`^${escaped}$`, 'u').test(subject);
         expect(new Pattern(pattern, { wildcards: true, variables: false }).matches(subject, nothing)).toBe(
           expected,
         );
       }),
       { numRuns: 2000 },
     );
+  });
+
+  test('take a character outside the basic plane for one character', () => {
+    const pattern = new Pattern('?/a', { wildcards: true, variables: false });
+    expect([pattern.matches('😀/a', nothing), pattern.couldBegin('😀/')]).toEqual([true, true]);
   });
 
   test('treat the value of a variable literally', () => {

@@ -1,11 +1,12 @@
 // Spinifex's policies get the verdicts that the Go Predastore gave them (spinifex-verdicts.json).
 
 import { readFileSync } from 'node:fs';
-import { expect, test } from '@jest/globals';
+import { describe, expect, test } from '@jest/globals';
 import { authorize, endpointVerdict } from '../../../../src/auth/authorize.ts';
 import { compileBucketAccess } from '../../../../src/auth/bucket-access.ts';
 import { endpointPolicyOf } from '../../../../src/auth/policy/endpoint-policy.ts';
 import { ANONYMOUS } from '../../../../src/auth/policy/principal.ts';
+import { policyForPrefix } from '../../../../src/auth/policy/prefix-policy.ts';
 import { parseSpinifexPolicy } from '../../../../src/auth/policy/spinifex-policy.ts';
 import { requestValuesOf } from '../../../../src/s3/service/access/request-values.ts';
 
@@ -77,4 +78,54 @@ test('a Deny of a prefix also covers its versions, although it does not in the G
   const identity = [parseSpinifexPolicy(identities['a Deny of the empty prefix'].policy)];
   const question = questionOf(CALLERS.user, 's3:ListBucketVersions', { Prefix: 'secret/' });
   expect(authorize({ ...question, identity })).toBe('deny');
+});
+
+describe('`?`, which is a byte in the Go version and a character at AWS,', () => {
+  const ALL = { Effect: 'Allow', Action: '*', Resource: '*' };
+  const ARN = 'arn:aws:s3:::data/';
+  const policyOf = (...Statement) =>
+    parseSpinifexPolicy(JSON.stringify({ Version: '2012-10-17', Statement }));
+  const like = (operator) => (text) => ({ Resource: '*', Condition: { [operator]: { 's3:prefix': text } } });
+
+  /** The pattern, a text, and whether it matches by both readings, by one or by none. */
+  const CASES = [
+    ['é?/*', 'éa/', 'both'],
+    ['${aws:username}?/*', 'anna/', 'both'],
+    ['?/*', 'é/', 'one'],
+    ['??/*', 'é/', 'one'],
+    ['?/*', '😀/', 'one'],
+    ['?a/*', 'éb/', 'none'],
+    ['${?}${?}/*', 'é/', 'none'],
+  ];
+
+  describe.each([
+    ['Resource', (text) => ({ Resource: ARN + text }), 'both', 'none'],
+    ['NotResource', (text) => ({ NotResource: ARN + text }), 'none', 'both'],
+    ['StringLike', like('StringLike'), 'both', 'none'],
+    ['StringNotLike', like('StringNotLike'), 'none', 'both'],
+  ])('in %s', (element, partOf, allowedWith, notDeniedWith) => {
+    const isResource = element.endsWith('Resource');
+    function isAllowed(policy, text) {
+      const request = isResource ? ['s3:GetObject', { Key: text }] : ['s3:ListBucket', { Prefix: text }];
+      return authorize({ ...questionOf(CALLERS.user, ...request), identity: [policy] }) === 'allow';
+    }
+
+    test.each(CASES)('allows only what both readings allow: %s and %s', (pattern, text, matching) => {
+      const allow = policyOf({ Effect: 'Allow', Action: '*', ...partOf(pattern) });
+      const deny = policyOf(ALL, { Effect: 'Deny', Action: '*', ...partOf(pattern) });
+      expect(isAllowed(allow, text)).toBe(matching === allowedWith);
+      expect(isAllowed(deny, text)).toBe(matching === notDeniedWith);
+    });
+  });
+
+  test.each(CASES)('is as strict for all keys of a prefix: %s and %s', (pattern, text, matching) => {
+    const { values } = questionOf(CALLERS.user, ...REQUESTS.get);
+    const counts = (Effect) =>
+      policyForPrefix(policyOf({ Effect, Action: '*', Resource: ARN + pattern }), {
+        prefix: ARN + text,
+        values,
+        varies: () => false,
+      }).statements.length > 0;
+    expect([counts('Allow'), counts('Deny')]).toEqual([matching === 'both', matching !== 'none']);
+  });
 });
