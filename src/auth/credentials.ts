@@ -146,9 +146,7 @@ function identityOf({ accountId, principalArn, accessKeyId }: Credential, entry:
   };
 }
 
-/**
- * Several sources, one after the other: the configuration first, so that its keys work when NATS does not.
- */
+/** Asks several sources, one after the other. */
 export class IdentityChain implements CredentialSource, IdentitySource {
   readonly #sources: readonly (CredentialSource & IdentitySource)[];
 

@@ -248,6 +248,7 @@ function bucketsOf(iam: IamConfig, reader: () => KvReader): Readonly<Record<IamB
     return {
       name,
       read: (key) => reader().read(name, key),
+      isDeleted: (key) => reader().isDeleted(name, key),
       firstWrittenMs: (key, matches) => reader().firstWrittenMs(name, key, matches),
       recentKeys: (count) => reader().recentKeys(name, count),
       watch: (listener) => reader().watch(name, listener),

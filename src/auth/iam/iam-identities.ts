@@ -65,7 +65,10 @@ export class IamIdentities implements CredentialSource, IdentitySource {
     this.#groups = new RecordCache(this.#sources.groups);
     this.#roles = new RecordCache(this.#sources.roles);
     this.#policies = new RecordCache(this.#sources.policies);
-    this.#accounts = new RecordCache(this.#sources.accounts);
+    this.#accounts = new RecordCache({
+      bucket: this.#sources.accounts.bucket,
+      read: (accountId) => this.#readAccount(accountId),
+    });
     this.#grants = new GrantReader(this.#policies, options.logger);
   }
 
@@ -105,13 +108,13 @@ export class IamIdentities implements CredentialSource, IdentitySource {
   }
 
   /**
-   * A source to put before the store's own keys, which suspends those of an account that is not active. They
-   * must work without Spinifex's NATS system, so it says nothing while the accounts are not watched.
+   * A source to put before the store's own keys, which suspends those of an account that is not active. Only
+   * the keys of the platform's accounts work without Spinifex's NATS system.
    */
   readonly closedAccounts: CredentialSource & IdentitySource = {
     find: () => undefined,
     identityOf: (accountId) => {
-      if (!this.#accounts.live || PLATFORM_ACCOUNTS.has(accountId)) return undefined;
+      if (PLATFORM_ACCOUNTS.has(accountId)) return undefined;
       return this.#accounts.get(accountId).then((account) => (isClosed(account) ? 'suspended' : undefined));
     },
   };
@@ -124,6 +127,13 @@ export class IamIdentities implements CredentialSource, IdentitySource {
   /** Whether Spinifex has a record of the account, even one that cannot be read. */
   async hasAccount(accountId: string): Promise<boolean> {
     return (await this.#sources.accounts.bucket.read(accountId)) !== undefined;
+  }
+
+  /** A removed account must differ from one that Spinifex never had, in which the store's own keys work. */
+  async #readAccount(accountId: string): Promise<Records['accounts'] | undefined> {
+    const source = this.#sources.accounts;
+    const account = await source.read(accountId);
+    return account ?? ((await source.bucket.isDeleted(accountId)) ? { status: 'removed' } : undefined);
   }
 
   #caches(): readonly Pick<RecordCache<unknown>, 'live' | 'follow'>[] {

@@ -15,6 +15,8 @@ export interface RecordBucket {
   readonly name: string;
   /** Undefined if the key has no value. */
   read(key: string): Promise<Uint8Array | undefined>;
+  /** Whether the last change of the key was its deletion. */
+  isDeleted(key: string): Promise<boolean>;
   /** When the oldest retained value of the key that `matches` was written. */
   firstWrittenMs(key: string, matches: (value: Uint8Array) => boolean): Promise<number | undefined>;
   /** The keys of the last `count` changes. */

@@ -47,8 +47,8 @@ export interface SpinifexRoleRecord extends GrantSource {
 }
 
 interface AccountRecord {
-  /** `unknown` if the record cannot be read. */
-  readonly status: 'ACTIVE' | 'SUSPENDED' | 'TERMINATING' | 'unknown';
+  /** `unknown` if the record cannot be read, and `removed` if Spinifex has deleted it. */
+  readonly status: 'ACTIVE' | 'SUSPENDED' | 'TERMINATING' | 'unknown' | 'removed';
 }
 
 export interface UserSession {

@@ -14,11 +14,11 @@ import { nodeId } from '../../../src/base/core/ids.ts';
 import { PREDASTORE, NodeProcesses } from '../../support/cluster.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { reserveNetwork } from '../../support/reservations.ts';
-import { SYSTEM_KEY, fixtureFile } from '../../support/spinifex-files.ts';
+import { SYSTEM_ACCOUNT, SYSTEM_KEY, fixtureFile } from '../../support/spinifex-files.ts';
 import { until } from '../../support/until.ts';
 
 const LIMIT_MS = 180_000;
-const [Bucket, token, accountId] = ['volumes', 'token-of-spinifex', '123456789012'];
+const [Bucket, token, accountId] = ['volumes', 'token-of-spinifex', SYSTEM_ACCOUNT];
 let nats, cluster, s3;
 
 beforeAll(async () => {
@@ -27,7 +27,9 @@ beforeAll(async () => {
   const directory = await mkdtemp(join(tmpdir(), 'shared-nats-'));
   const file = join(directory, 'predastore.toml');
   const address = `${reserveNetwork()}.1`;
-  const host = fixtureFile(address, [8443, 7660, 6660]).replace('2\nparity = 1', '1\nparity = 0');
+  const host = fixtureFile(address, [8443, 7660, 6660])
+    .replace('123456789012', accountId)
+    .replace('2\nparity = 1', '1\nparity = 0');
   const iam = `[iam]\nnats_url = "${nats.server.url}"\nnats_token = "${token}"\nmaster_key_path = "master.key"\n`;
   await writeFile(join(directory, 'master.key'), randomBytes(32), { mode: 0o600 });
   await writeFile(file, `${host}${iam}[s3]\nmetrics = true\n`, { mode: 0o600 });
@@ -55,7 +57,7 @@ function status(...flags) {
 }
 
 test(
-  'the node serves HTTPS while the other NATS system is down, which is its only critical finding',
+  'the node serves the system key while the other NATS system is down, which is its only critical finding',
   async () => {
     await s3.createBucket({ Bucket });
     const TopicConfigurations = [

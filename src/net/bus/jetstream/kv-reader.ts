@@ -61,11 +61,14 @@ export class KvReader {
 
   /** The value of a key; undefined when the key or the bucket does not exist. */
   async read(bucket: string, key: string): Promise<Uint8Array | undefined> {
-    if (!isKey(key)) return undefined;
-    const entry = await this.#ask(bucket, (timeoutMs) =>
-      getFromLeader(this.#options.connection, bucket, key, timeoutMs),
-    );
+    const entry = await this.#entry(bucket, key);
     return entry?.operation === 'PUT' ? entry.value : undefined;
+  }
+
+  /** Whether the last change of a key was its deletion. */
+  async isDeleted(bucket: string, key: string): Promise<boolean> {
+    const entry = await this.#entry(bucket, key);
+    return entry !== null && entry.operation !== 'PUT';
   }
 
   /** When the oldest retained value of a key that `matches` was written, by the clock of the NATS server. */
@@ -115,6 +118,11 @@ export class KvReader {
 
   async close(): Promise<void> {
     await Promise.all(this.#watches.map((watch) => watch.stop()));
+  }
+
+  async #entry(bucket: string, key: string): ReturnType<typeof getFromLeader> {
+    if (!isKey(key)) return null;
+    return this.#ask(bucket, (timeoutMs) => getFromLeader(this.#options.connection, bucket, key, timeoutMs));
   }
 
   #message(bucket: string, request: MsgRequest): Promise<StoredMsg | null> {

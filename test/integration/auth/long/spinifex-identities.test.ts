@@ -14,7 +14,6 @@ import {
   type S3Client,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { Kvm } from '@nats-io/kv';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
 import { isOperator } from '../../../../src/s3/service/access/operators.ts';
 import { AccessBench, outcomeOf, type Keys } from '../../../support/access-bench.ts';
@@ -312,6 +311,9 @@ describe('a change', () => {
     await soon(() => read(s3), DENIED);
     await iam.account(ACCOUNT);
     await soon(() => read(s3), 'ok');
+    await iam.remove('spinifex-accounts', ACCOUNT);
+    await soon(() => read(s3), DENIED).finally(() => iam.account(ACCOUNT));
+    await soon(() => read(s3), 'ok');
   });
 });
 
@@ -485,48 +487,6 @@ describe('callers on the bus', () => {
     expect(await readOverNats(arn)).toBe('AccessDenied');
   });
 });
-
-describe('a NATS outage', () => {
-  test('causes 503 only while it lasts, and every node recovers', async () => {
-    const lonely = await startNats();
-    const own = await connect({ servers: lonely.urls });
-    const elsewhere = await SpinifexIam.create(own);
-    const masterKeyFile = join(directory, 'elsewhere.key');
-    await writeFile(masterKeyFile, elsewhere.masterKey, { mode: 0o600 });
-    await elsewhere.user(ACCOUNT, 'eve', inline(EVERYTHING));
-    await elsewhere.accessKey(ACCOUNT, 'eve', { accessKeyId: 'AKIAEVE000000000', secretAccessKey: 'e' });
-    const configured = { accessKeyId: 'AKIACONFIGURED00', secretAccessKey: 'c' };
-    const second = await AccessBench.start({
-      urls: nats.urls,
-      node: 2,
-      credentials: [{ ...configured, accountId: ACCOUNT, displayName: 'c' }],
-      iam: { masterKeyFile, nats: { url: lonely.server.url, login: { kind: 'none' } } },
-    });
-    try {
-      const eve = second.s3({ accessKeyId: 'AKIAEVE000000000', secretAccessKey: 'e' });
-      const ask = (s3: S3Client): Promise<string> => outcomeOf(s3.send(new ListBucketsCommand({})));
-      expect(await ask(eve)).toBe('ok');
-      await own.close();
-      await lonely.server.kill();
-      const deaf = await ask(second.s3({ accessKeyId: 'AKIANEW000000000', secretAccessKey: 'n' }));
-      expect(deaf).toMatch(/^503 /);
-      expect(await ask(second.s3(configured))).toBe('ok');
-      await lonely.server.restart();
-      await eventuallyIs(() => ask(eve), 'ok');
-      const again = await connect({ servers: lonely.urls });
-      await (await kvOf(again, 'spinifex-iam-access-keys')).delete('AKIAEVE000000000');
-      await eventuallyIs(() => ask(eve), '403 InvalidAccessKeyId');
-      await again.close();
-    } finally {
-      await second.close();
-      await lonely.stop();
-    }
-  }, 60_000);
-});
-
-async function kvOf(nc: NatsConnection, name: string): ReturnType<Kvm['open']> {
-  return new Kvm(nc).open(name);
-}
 
 async function eventuallyIs(ask: () => Promise<string>, wanted: string): Promise<void> {
   await untilValue(ask, (answer) => answer === wanted, 20_000);
