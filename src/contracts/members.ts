@@ -89,8 +89,6 @@ export const chosenVersion = text(
 )
   .query('versionId')
   .optional();
-/** A version id for operations in which SDKs always send one, and an empty one means the current version. */
-export const lockedVersion = chosenVersion.emptyIsNone();
 export const ifMatch = text([1, 8192], 'One entity tag, a list of them, or `*`; quoted or bare.')
   .header('if-match')
   .optional();

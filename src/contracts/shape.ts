@@ -23,7 +23,7 @@ export interface Place {
   readonly wrapped?: true;
   /** Surrounding white space is ignored. */
   readonly trimmed?: true;
-  /** An empty value counts as absent. */
+  /** An empty element counts as absent. */
   readonly emptyIsNone?: true;
   /** An empty query parameter is passed on, because policies distinguish it from an absent one. */
   readonly keepsEmpty?: true;

@@ -3,7 +3,7 @@
 import { operation } from '../declaration.ts';
 import {
   bypassGovernance,
-  lockedVersion,
+  chosenVersion,
   ofBucket,
   ofObject,
   replicatedChange,
@@ -85,7 +85,7 @@ export const getObjectRetention = operation('GetObjectRetention', {
   http: 'GET object?retention',
   action: 's3:GetObjectRetention',
   errors: [...VERSION_READ_ERRORS, 'InvalidRequest', 'NoSuchObjectLockConfiguration'],
-  request: { ...ofObject, VersionId: lockedVersion },
+  request: { ...ofObject, VersionId: chosenVersion },
   reply: {
     Retention: object(
       {
@@ -106,7 +106,7 @@ export const putObjectRetention = operation('PutObjectRetention', {
   request: {
     ...ofObject,
     ...replicatedChange,
-    VersionId: lockedVersion,
+    VersionId: chosenVersion,
     Retention: object(
       {
         Mode: retentionMode.optional(),
@@ -127,7 +127,7 @@ export const getObjectLegalHold = operation('GetObjectLegalHold', {
   http: 'GET object?legal-hold',
   action: 's3:GetObjectLegalHold',
   errors: [...VERSION_READ_ERRORS, 'InvalidRequest', 'NoSuchObjectLockConfiguration'],
-  request: { ...ofObject, VersionId: lockedVersion },
+  request: { ...ofObject, VersionId: chosenVersion },
   reply: {
     LegalHold: object(
       { Status: oneOf(['ON', 'OFF'], 'ON: the version cannot be deleted, whatever its retention.') },
@@ -145,7 +145,7 @@ export const putObjectLegalHold = operation('PutObjectLegalHold', {
   request: {
     ...ofObject,
     ...replicatedChange,
-    VersionId: lockedVersion,
+    VersionId: chosenVersion,
     LegalHold: object(
       { Status: oneOf(['ON', 'OFF'], 'ON: the version cannot be deleted, whatever its retention.') },
       'Places or lifts a legal hold.',

@@ -14,7 +14,7 @@ import {
   expiration,
   ifMatch,
   ifNoneMatch,
-  lockedVersion,
+  chosenVersion,
   newObject,
   ofBucket,
   ofObject,
@@ -224,7 +224,7 @@ export const deleteObjects = operation('DeleteObjects', {
               'Object key; at most 1024 bytes of UTF-8, else KeyTooLongError.',
             ).emptyIsNone(),
             ETag: text([1, 8192], 'Deletes only this one; as IfMatch of DeleteObject.').optional(),
-            VersionId: text([1, 1024], 'Version to delete permanently.').emptyIsNone().optional(),
+            VersionId: text([1, 1024], 'Version to delete permanently.').optional(),
             LastModifiedTime: text([1, 64], 'Delete only if last modified at this time.').optional(),
             Size: integer(Number.MAX_SAFE_INTEGER, 'Delete only if the size matches.').optional(),
           }),
@@ -276,7 +276,7 @@ export const restoreObject = operation('RestoreObject', {
   errors: [...VERSION_READ_ERRORS, 'InvalidObjectState'],
   request: {
     ...ofObject,
-    VersionId: lockedVersion,
+    VersionId: chosenVersion,
     RestoreRequest: object(
       {
         Days: integer([1, INT32_MAX], 'Days for which the restored copy is wanted.').optional(),

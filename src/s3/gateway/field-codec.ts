@@ -94,7 +94,7 @@ function fieldOf(request: GatewayRequest, headers: Headers, field: Field): unkno
 function queryValue({ query }: GatewayRequest, name: string, { place }: AnyShape): string | undefined {
   const value = query.get(name);
   if (value !== '' || place.keepsEmpty === true) return value;
-  if (place.emptyIsNone !== true && refusesEmpty(name)) throw invalidValue(name, value);
+  if (refusesEmpty(name)) throw invalidValue(name, value);
   return undefined;
 }
 

@@ -82,6 +82,7 @@ const BY_ROOT: Readonly<Record<string, Rewrites>> = {
       without('false', 'ExcludeFolders'),
     ],
   },
+  Delete: { Object: [without('', 'VersionId')] },
   CreateBucketConfiguration: { CreateBucketConfiguration: [locationAsRegion] },
 };
 
@@ -155,10 +156,11 @@ function find(element: XmlElement, name: string): XmlElement | undefined {
   return element.content.find((child) => child.name === name);
 }
 
-/** White space is significant only in a prefix. */
+/** White space is significant only in a prefix and in a version id. */
 function holds(element: XmlElement, value: string): boolean {
   if (element.content.length > 0) return false;
-  return (element.name === 'Prefix' ? element.peekText() : element.peekText().trim()) === value;
+  const isExact = element.name === 'Prefix' || element.name === 'VersionId';
+  return (isExact ? element.peekText() : element.peekText().trim()) === value;
 }
 
 function leafOf(name: string, text: string): XmlElement {

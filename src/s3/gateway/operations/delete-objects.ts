@@ -6,6 +6,7 @@ import { LIST_KEYS_MAX } from '../../../base/core/limits.ts';
 import { nextTurn } from '../../../base/platform/clock.ts';
 import { readDeclared, renderMembers } from '../document-codec.ts';
 import { readFields, replyHeaders } from '../field-codec.ts';
+import { invalidValue } from '../invalid-values.ts';
 import type { GatewayReply, GatewayRequest } from '../operation.ts';
 import { checkKey } from '../request-target.ts';
 import { document } from '../xml.ts';
@@ -20,6 +21,8 @@ export async function deleteObjects(request: GatewayRequest): Promise<GatewayRep
     throw malformedXml(`List 1 to ${LIST_KEYS_MAX} objects.`);
   // An error for each such key would repeat it, and make the reply much longer than the request.
   for (const { Key } of Objects) checkKey(Key);
+  // An unset variable in a script must not select the current version.
+  if (Objects.some(({ VersionId }) => VersionId === '')) throw invalidValue('versionId', '');
   const { result } = await request.call('DeleteObjects', { ...fields, Delete: { Objects, Quiet } });
   return replyOf(Quiet ? { Errors: result.Errors ?? [] } : result);
 }

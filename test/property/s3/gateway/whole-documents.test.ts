@@ -265,6 +265,29 @@ describe.each([false, true])("XML, where MinIO's dialect is %s", (minioDialect) 
   });
 });
 
+describe('an empty version id', () => {
+  const deletion = x('Delete', x('Object', x('Key', 'dog')), x('Object', x('Key', 'cat'), '<VersionId/>'));
+  const inQuery = (line, text = '') => [`${line}&versionId=`, text];
+
+  test.each([
+    ['POST ?delete', deletion],
+    ...[XML.retention, XML.hold, XML.restoration].map(([line, text]) => inQuery(line, text)),
+    ...['GET cat?retention', 'GET cat?legal-hold'].map((line) => inQuery(line)),
+  ])('does not select the current version in %s', async (line, text) => {
+    await expect(effectOf([line, text, 'sent'], text)).rejects.toMatchObject({
+      code: 'InvalidArgument',
+      message: 'Version id cannot be the empty string',
+    });
+  });
+
+  test("counts as absent in a deletion in MinIO's dialect, because its SDKs write it so", async () => {
+    const { Delete } = JSON.parse(await effectOf(XML.deletion, deletion, true));
+    expect(Delete.Objects).toEqual([{ Key: 'dog' }, { Key: 'cat' }]);
+    const blank = deletion.replace('<VersionId/>', x('VersionId', ' '));
+    expect(await effectOf(XML.deletion, blank, true)).toContain('"VersionId":" "');
+  });
+});
+
 test('the XML documents are of all types', () => {
   const declared = Object.values(operations).flatMap(({ request }) =>
     Object.values(request.parts.members ?? {}).flatMap(({ place }) => place.document ?? []),
