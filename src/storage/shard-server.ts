@@ -56,6 +56,7 @@ import {
 } from './shards/wire-format.ts';
 import { StoredShards } from './stored-shards.ts';
 import type { AppendRequest, ShortRead, SmallShard } from '../base/core/shard-requests.ts';
+import { TransientMap } from '../base/core/transient.ts';
 import type { ShardStore } from './segments/shard-store.ts';
 import type { LocalShards, ShardDownload, ShardUpload, ShardPeer } from './shards/shard-client.ts';
 import {
@@ -103,7 +104,7 @@ export class ShardServer {
   readonly #logger: Logger;
   readonly #metrics: StorageMetrics;
   readonly #services: Services;
-  readonly #running = new Map<TransportStream, Promise<void>>();
+  readonly #running = new TransientMap<TransportStream, Promise<void>>();
   #closing = false;
 
   constructor(options: ShardServerOptions) {

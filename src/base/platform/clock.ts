@@ -1,6 +1,8 @@
 // The Clock interface, through which other modules read the time and set timers so that tests can substitute
 // it. This module also has the system clock, a clock that excludes event-loop lag, and timeout helpers.
 
+import { TransientSet } from '../core/transient.ts';
+
 export const DAY_MS = 86_400_000;
 
 export interface Timer {
@@ -58,7 +60,7 @@ export class LagFreeClock implements TimeoutClock {
   /** The time of the last tick on the base clock. Undefined while the repeating timer is off. */
   #tickedMs: number | undefined;
   #wasRead = false;
-  readonly #pending = new Set<Timeout>();
+  readonly #pending = new TransientSet<Timeout>();
   #timer: Timer | undefined;
   #firesMs = Infinity;
 

@@ -2,9 +2,11 @@
 //
 // Invariant: a key has an entry only while work on it runs or waits, so the callers bound the map's size.
 
+import { TransientMap } from '../core/transient.ts';
+
 export class KeyLocks {
   /** For each key, the end of the last work that asked for it. */
-  readonly #last = new Map<string, Promise<void>>();
+  readonly #last = new TransientMap<string, Promise<void>>();
 
   /** Runs `work` after all earlier work on these keys. It queues for all at once, so it cannot deadlock. */
   async run<T>(keys: readonly string[], work: () => Promise<T>): Promise<T> {

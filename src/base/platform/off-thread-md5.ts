@@ -3,6 +3,7 @@
 
 import { availableParallelism } from 'node:os';
 import { present } from '../core/assert.ts';
+import { TransientMap } from '../core/transient.ts';
 import { nativeCore, type Md5, type Md5Thread, type NativeCore } from '../native/addon.ts';
 import { afterTurn, systemClock } from './clock.ts';
 import { BatchDelay } from './batch-delay.ts';
@@ -17,7 +18,7 @@ const THREADS_MAX = 8;
 class Threads {
   readonly #core: NativeCore;
   readonly #handle: Md5Thread;
-  readonly #waiting = new Map<number, () => void>();
+  readonly #waiting = new TransientMap<number, () => void>();
   #tickets = 0;
   readonly #delay = new BatchDelay(systemClock, cpuUtilization);
   /**

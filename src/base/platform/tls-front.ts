@@ -22,6 +22,7 @@ import { descriptorOf, type ListenAddress } from './listening-socket.ts';
 import { SecuredSocket, type Lender, type Received } from './secured-socket.ts';
 import { TlsFallback } from './tls-fallback.ts';
 import { joinHostPort } from '../core/host-port.ts';
+import { TransientMap } from '../core/transient.ts';
 import { resolveHost } from './host-addresses.ts';
 
 /** `certificate`: the client rejected ours. `closed`: the client hung up during the handshake. */
@@ -65,9 +66,9 @@ export class TlsFront {
   readonly #options: FrontOptions;
   readonly #fallback: TlsFallback;
   /** The callbacks of pending writes, by connection. */
-  readonly #lenders = new Map<number, Lender>();
+  readonly #lenders = new TransientMap<number, Lender>();
   /** The callbacks of the buffers that are lent for input, by connection. */
-  readonly #receivers = new Map<number, Received>();
+  readonly #receivers = new TransientMap<number, Received>();
   /** Why the core rejected the current certificate; logged once. */
   #rejection = '';
   #settleClosed: () => void = () => {};

@@ -32,6 +32,7 @@
 //      commit which the stream refuses cannot defeat them again.
 
 import { present } from '../../base/core/assert.ts';
+import { TransientMap } from '../../base/core/transient.ts';
 import type { Clock, Timer } from '../../base/platform/clock.ts';
 
 /** The syncs that single tries may have in flight. With a group, they take 1.4 s if each takes 100 ms. */
@@ -78,7 +79,7 @@ export class CommitQueue<Try extends QueuedTry, Outcome> {
   readonly #retries: Waiting<Try, Outcome> = new Map();
   readonly #firstTries: Waiting<Try, Outcome> = new Map();
   /** The tries that are in flight alone, each with whether it could have joined a group. */
-  readonly #singles = new Map<Try, boolean>();
+  readonly #singles = new TransientMap<Try, boolean>();
   #singleSyncs = 0;
   #group: readonly Try[] | undefined;
   /** The average time that the server has needed for a sync. */

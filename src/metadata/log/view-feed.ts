@@ -9,6 +9,7 @@ import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import type { TailBatch, TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_RETRY_TIMEOUT_MS, RECENT_OBJECT_RECORDS_BYTES_MAX } from '../../base/core/limits.ts';
+import { TransientMap } from '../../base/core/transient.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { isObjectSubject, isOrphanMarkSubject, uploadIdOf } from '../subjects.ts';
@@ -75,7 +76,7 @@ export class ViewFeed {
     sizeCalculation: (_revision, subject) => TOMBSTONE_OVERHEAD_BYTES + subject.length,
   });
   readonly #writer: ViewWriter;
-  readonly #watches = new Map<string, Set<CommitWatch>>();
+  readonly #watches = new TransientMap<string, Set<CommitWatch>>();
   /**
    * Caches recently read object records until they change, for clients that read an object range by range.
    * Null stands for an absent record, which a request looks up several times too.

@@ -13,6 +13,7 @@
 import type { NodeId } from '../../base/core/ids.ts';
 import { METADATA_REQUEST_TIMEOUT_MS, STREAM_PROGRESS_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
+import { TransientSet } from '../../base/core/transient.ts';
 import { DAY_MS, lagFree, settledWithin } from '../../base/platform/clock.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import { count, fields, list, text, type TypeOf } from '../../contracts/stored-fields.ts';
@@ -68,7 +69,7 @@ interface Silence {
 
 export class BlobPins {
   readonly #parts: Omit<PollParts, 'feed'>;
-  readonly #reads = new Set<RunningRead>();
+  readonly #reads = new TransientSet<RunningRead>();
   readonly #silences = new Map<NodeId, Silence>();
   readonly #subscription: Subscription;
   #sweptMs = 0;

@@ -3,6 +3,7 @@
 
 import type { CallOptions } from '../../net/client/call.ts';
 import { present } from '../../base/core/assert.ts';
+import { TransientMap } from '../../base/core/transient.ts';
 import type { DirectOptions } from '../../net/bus/rpc/direct-call.ts';
 import { DeferredRead } from '../../objects/read/deferred-read.ts';
 import { parameterOf } from '../gateway/access-record.ts';
@@ -31,9 +32,9 @@ type MutableOptions = { -readonly [Name in keyof Options]: Options[Name] };
 export class CallServer {
   readonly downloads = new OfferedDownloads();
   readonly #worker: Channel<WorkerMethods>;
-  readonly #signals = new Map<number, AbortController>();
-  readonly #reservations = new Map<number, Release | undefined>();
-  readonly #reads = new Map<number, DeferredRead>();
+  readonly #signals = new TransientMap<number, AbortController>();
+  readonly #reservations = new TransientMap<number, Release | undefined>();
+  readonly #reads = new TransientMap<number, DeferredRead>();
   #lastReservation = 0;
   #lastRead = 0;
   #isClosed = false;

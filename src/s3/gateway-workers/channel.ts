@@ -10,6 +10,7 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import { PredastoreError } from '../../base/core/errors.ts';
+import { TransientMap } from '../../base/core/transient.ts';
 import { afterTurn } from '../../base/platform/clock.ts';
 import { decodeError, encodeError, type EncodedError } from './encoded-error.ts';
 
@@ -37,7 +38,7 @@ interface Waiter {
 /** `Remote` are the methods of the other thread. A message belongs to the channel once it is sent. */
 export class Channel<Remote extends Methods<Remote>> {
   readonly #port: Pick<MessagePort, 'postMessage'>;
-  readonly #waiters = new Map<number, Waiter>();
+  readonly #waiters = new TransientMap<number, Waiter>();
   #frames: string[] = [];
   #moved: Uint8Array[] = [];
   #lastId = NO_ANSWER;

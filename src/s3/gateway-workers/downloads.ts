@@ -10,6 +10,7 @@ import { BorrowedBufferBody, BufferBody, releasing, type OutgoingBody } from '..
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { CELL_BYTES } from '../../base/core/limits.ts';
+import { TransientMap } from '../../base/core/transient.ts';
 import { settled } from '../../base/platform/task.ts';
 import type { WindowedBody } from '../../objects/read/open-range.ts';
 import { movableBytes, type Channel } from './channel.ts';
@@ -78,7 +79,7 @@ class Download {
 
 /** On the main thread: the bodies that one worker may read. */
 export class OfferedDownloads {
-  readonly #open = new Map<number, Download>();
+  readonly #open = new TransientMap<number, Download>();
   #lastId = 0;
   #isClosed = false;
 

@@ -7,6 +7,7 @@ import type { DigestClaim, IncomingBody, SenderSpeed } from '../../base/core/bod
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { CollectedBytes } from '../../base/core/collected-bytes.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
+import { TransientMap } from '../../base/core/transient.ts';
 import { afterTurn, lagFree, type Clock, type Timer } from '../../base/platform/clock.ts';
 import { movableBytes, type Channel } from './channel.ts';
 import { borrowPortion } from './portions.ts';
@@ -26,7 +27,7 @@ const SLOW_READ_MS = 250;
 
 /** In a worker: the bodies that the main thread may read. */
 export class OfferedUploads {
-  readonly #open = new Map<number, UploadReader>();
+  readonly #open = new TransientMap<number, UploadReader>();
   readonly #clock: Clock;
   #lastId = 0;
 

@@ -14,6 +14,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { settledWithin, type Clock, type Timer } from '../../base/platform/clock.ts';
 import { movesToOtherGate, sendToOtherGate } from './gate-failover.ts';
 import { minioProbeOf } from './minio/health-checks.ts';
+import { TransientMap } from '../../base/core/transient.ts';
 
 /** The AWS CLI gives up on a silent connection after 60 s. */
 const HOLD_MAX_MS = 55_000;
@@ -50,7 +51,7 @@ export class RequestGate {
   readonly #hasOtherNode: (request: IncomingMessage) => boolean;
   readonly #held: HeldRequest[] = [];
   /** The responses of the S3 requests that are running, with their ends. */
-  readonly #running = new Map<ServerResponse, Promise<void>>();
+  readonly #running = new TransientMap<ServerResponse, Promise<void>>();
   #failsOver = false;
   #holds = 0;
   #expiry: Timer | undefined;

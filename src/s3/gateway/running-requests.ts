@@ -1,6 +1,7 @@
 // Tracks requests in flight: assigns request ids, records metrics, and logs requests that run unusually long.
 
 import type { RequestOrigin } from '../../base/core/request-origin.ts';
+import { TransientSet } from '../../base/core/transient.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import {
@@ -62,7 +63,7 @@ export interface InFlight {
 export class InFlightWatch {
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #running = new Set<InFlight>();
+  readonly #running = new TransientSet<InFlight>();
   #looking = false;
 
   constructor(clock: Clock, logger: Logger) {

@@ -17,6 +17,7 @@ import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { AppendRequest, CommitReceipt, SmallShard } from '../../base/core/shard-requests.ts';
+import { TransientMap } from '../../base/core/transient.ts';
 import type { Disk } from './disk.ts';
 import { ofKind } from './disk-kinds.ts';
 import { byFileSystem, freeableBytes, roomBytes } from './disk-space.ts';
@@ -44,7 +45,7 @@ function isSuitable({ entry }: Disk, { diskKind }: AppendRequest): boolean {
 export class DiskAllocator {
   readonly #parts: AllocatorParts;
   /** The shards that are being written. */
-  readonly #claims = new Map<WriteId, Claim[]>();
+  readonly #claims = new TransientMap<WriteId, Claim[]>();
   /** The most shards of one write that were placed here, by the kind of disk that they named. */
   readonly #widths = new Map<AppendRequest['diskKind'], number>();
   readonly #dead = new WeakMap<Disk, { readonly bytes: number; usesLeft: number }>();

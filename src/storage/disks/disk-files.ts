@@ -11,6 +11,7 @@
 import { whenSettled } from '../../base/core/maybe-promise.ts';
 import type { DiskKind } from '../../base/core/disk-kind.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
+import { TransientSet } from '../../base/core/transient.ts';
 import type {
   DirectWrites,
   FileAccess,
@@ -77,7 +78,7 @@ export class DiskFiles implements Files {
   identity: string | undefined;
   readonly #parts: DiskFilesParts;
   /** The oldest comes first. */
-  readonly #running = new Set<{ readonly sinceTick: number }>();
+  readonly #running = new TransientSet<{ readonly sinceTick: number }>();
   readonly #threads: Threads;
   /** A job takes one of these first. */
   readonly #jobThreads: Threads;

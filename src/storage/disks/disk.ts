@@ -27,6 +27,7 @@ import {
   systemCodeOf,
 } from '../../base/core/errors.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
+import { TransientSet } from '../../base/core/transient.ts';
 import { settledWithin, type Timer } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Files } from '../../base/platform/files.ts';
@@ -123,7 +124,7 @@ export class Disk {
   readonly #files: DiskFiles;
   readonly #access: WriteAccess;
   readonly #stopping = new AbortController();
-  readonly #guarded = new Set<(error: Error) => void>();
+  readonly #guarded = new TransientSet<(error: Error) => void>();
   #keys: MasterKeys;
   #condition: DiskCondition = 'opening';
   #problem: string | undefined;

@@ -18,6 +18,7 @@ import { headers, type MsgHdrs } from '@nats-io/transport-node';
 import { assert } from '../../../base/core/assert.ts';
 import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import { isoTimeMs } from '../../../base/core/time-text.ts';
+import { TransientSet } from '../../../base/core/transient.ts';
 import type { BusConnection } from '../connection.ts';
 import { anyFields, parsed } from '../../../contracts/stored-fields.ts';
 
@@ -201,7 +202,7 @@ const LEADER_ELECTED = '$JS.EVENT.ADVISORY.STREAM.LEADER_ELECTED';
 export class StreamClient {
   readonly #stream: string;
   /** One callback for each pending request, which ends it as `unanswered`. */
-  readonly #waiting = new Set<(outcome: Unanswered) => void>();
+  readonly #waiting = new TransientSet<(outcome: Unanswered) => void>();
   readonly #connection: BusConnection;
   readonly #getSubject: string;
   readonly #infoSubject: string;

@@ -34,6 +34,7 @@ import {
   OPERATION_WAIT_MAX_MS,
   OPERATIONS_RUNNING_MAX,
 } from '../../../base/core/limits.ts';
+import { TransientSet } from '../../../base/core/transient.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import { subjectAtNode, type OperationName } from '../../../contracts/operations.ts';
 import { untilTickMs, settledWithin } from '../../../base/platform/clock.ts';
@@ -119,7 +120,7 @@ export class OperationServer implements DirectCalls {
   readonly #parts: ServerParts;
   readonly #main: Channel;
   #logins: Channel | undefined;
-  readonly #exchanges = new Set<OperationExchange>();
+  readonly #exchanges = new TransientSet<OperationExchange>();
   readonly #subscriptions: Subscription[] = [];
   /** The queue subscriptions of user operations; undefined while the node has left them. */
   #shared: readonly Subscription[] | undefined;

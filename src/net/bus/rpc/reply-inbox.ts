@@ -11,6 +11,7 @@ import { InvalidArgumentError, type Msg, type MsgHdrs, type Subscription } from 
 
 import { invalidConfig, PredastoreError, wrapError } from '../../../base/core/errors.ts';
 import { CALLS_PENDING_MAX } from '../../../base/core/limits.ts';
+import { TransientMap } from '../../../base/core/transient.ts';
 import { lagFree, type Clock, type TimeoutClock } from '../../../base/platform/clock.ts';
 import type { Random } from '../../../base/platform/random.ts';
 import { validationError } from '../../../contracts/s3-errors.ts';
@@ -46,7 +47,7 @@ export class ReplyInbox {
   readonly #clock: TimeoutClock;
   readonly #silenceTimeoutMs: number;
   readonly #prefix: string;
-  readonly #pending = new Map<string, PendingCall>();
+  readonly #pending = new TransientMap<string, PendingCall>();
   readonly #sweep: Sweep;
   readonly #subscription: Subscription;
   readonly #stopListening: readonly (() => void)[];

@@ -10,6 +10,7 @@
 import { present } from '../../../base/core/assert.ts';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { KIB, MIB } from '../../../base/core/limits.ts';
+import { TransientMap } from '../../../base/core/transient.ts';
 
 const STOCK_BYTES_MAX = 16 * MIB;
 /** A shorter piece is copied, which costs less than a loan. */
@@ -22,7 +23,7 @@ interface Loan {
 
 export class LentBuffers {
   /** By ticket. */
-  readonly #loans = new Map<number, Loan>();
+  readonly #loans = new TransientMap<number, Loan>();
   readonly #addToStock: (buffer: Uint8Array) => number;
   #stockBytes = 0;
 

@@ -9,6 +9,7 @@ import { isIPv6 } from 'node:net';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import { TRANSPORT_FRAME_BYTES_MAX } from '../../../base/core/limits.ts';
+import { TransientMap } from '../../../base/core/transient.ts';
 import { afterTurn } from '../../../base/platform/clock.ts';
 import {
   QuicEvent,
@@ -287,7 +288,7 @@ export class CoreConnection implements QuicConnection {
   readonly #inbound = new Queue<CorePipe>();
   readonly #opened = new Queue<CorePipe>();
   /** By number. No number is used twice, so a late answer cannot be taken for that of a later lookup. */
-  readonly #lookups = new Map<number, Parameters<LookUp>[1]>();
+  readonly #lookups = new TransientMap<number, Parameters<LookUp>[1]>();
   #lookupCount = 0;
   readonly #closed: Promise<void>;
   #settleClosed: () => void = () => {};

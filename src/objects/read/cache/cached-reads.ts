@@ -15,6 +15,7 @@ import { FRAGMENT_BODY_BYTES } from '../../../base/core/limits.ts';
 import { nextTurn } from '../../../base/platform/clock.ts';
 import type { CounterMetric, Metrics } from '../../../base/platform/metrics.ts';
 import { messageOf } from '../../../base/core/errors.ts';
+import { TransientMap } from '../../../base/core/transient.ts';
 import type { BlobReadContext } from '../../object-context.ts';
 import type { FindSuccessor } from '../read-blob.ts';
 import { readBlob, type BlobBytes } from '../short-read.ts';
@@ -49,7 +50,7 @@ export class CachedReads {
   readonly #sequences: SequentialRanges;
   readonly #counters: Readonly<Record<'hits' | 'misses' | 'hitBytes' | 'aheadBytes', CounterMetric>>;
   /** The shard reads that clients wait for, by blob and range. */
-  readonly #misses = new Map<string, Promise<BlobBytes>>();
+  readonly #misses = new TransientMap<string, Promise<BlobBytes>>();
   readonly #readsAhead = new Set<Promise<void>>();
   #isStopped = false;
 

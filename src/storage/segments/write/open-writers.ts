@@ -2,6 +2,7 @@
 // extent, and with it a segment, forever. There is no timer: the compactor runs the check at every pass.
 
 import { WRITER_IDLE_TIMEOUT_MS } from '../../../base/core/limits.ts';
+import { TransientMap } from '../../../base/core/transient.ts';
 
 /** The part of a writer that this module monitors. */
 export interface WatchedWriter {
@@ -20,7 +21,7 @@ interface Seen {
 }
 
 export class OpenWriters {
-  readonly #seen = new Map<WatchedWriter, Seen>();
+  readonly #seen = new TransientMap<WatchedWriter, Seen>();
 
   add(writer: WatchedWriter, nowMs: number): void {
     this.#seen.set(writer, { receivedBytes: 0, sinceMs: nowMs });

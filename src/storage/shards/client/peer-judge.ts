@@ -24,6 +24,7 @@ import {
   SHARD_TURN_TIMEOUT_MS,
   TRANSPORT_CREDIT_BYTES,
 } from '../../../base/core/limits.ts';
+import { TransientSet } from '../../../base/core/transient.ts';
 import { lagFree, type TimeoutClock, type Timer } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { Progress } from '../../../net/transport/transport.ts';
@@ -67,7 +68,7 @@ export class PeerJudge implements WaitOwner {
   readonly slowRule: SlowNodeRule;
   readonly #settings: PeerJudgeSettings;
   readonly #progress = new PeerProgress();
-  readonly #waits = new Set<PeerWait>();
+  readonly #waits = new TransientSet<PeerWait>();
   /** The waits that only the progress of others has excused. */
   readonly #overdue = new Set<PeerWait>();
   #timer: Timer | undefined;
