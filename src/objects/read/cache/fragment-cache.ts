@@ -15,6 +15,7 @@ import { present } from '../../../base/core/assert.ts';
 import type { ByteRange } from '../../../base/core/body.ts';
 import type { WriteId } from '../../../base/core/ids.ts';
 import { FRAGMENT_BODY_BYTES } from '../../../base/core/limits.ts';
+import { getOrCreate } from '../../../base/core/maps.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import type { CounterMetric, GaugeMetric } from '../../../base/platform/metrics.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
@@ -64,8 +65,10 @@ interface Slab {
 interface Slot {
   readonly memory: Uint8Array;
   readonly slab: Slab;
-  /** Empty while the slot is free. */
-  key: string;
+  /** Undefined while the slot is free. */
+  blob: CachedBlob | undefined;
+  /** The position of the fragment in the blob. */
+  start: number;
   checksum: number;
   /** The position in the blob up to which clients have read the fragment; 0 if none has. */
   readEnd: number;
@@ -74,10 +77,16 @@ interface Slot {
   hasEarnedCredit: boolean;
 }
 
+/** A read looks its blob up once, and its fragments by their positions, so it builds and hashes no key. */
+interface CachedBlob {
+  readonly write: WriteId;
+  readonly fragments: Map<number, Place<Slot>>;
+}
+
 export class FragmentCache {
   readonly capacityBytes: number;
   readonly #logger: Logger;
-  readonly #entries = new Map<string, Place<Slot>>();
+  readonly #blobs = new Map<WriteId, CachedBlob>();
   readonly #order = new EvictionOrder<Slot>();
   readonly #usedBytes: GaugeMetric;
   readonly #corrupt: CounterMetric;
@@ -112,7 +121,7 @@ export class FragmentCache {
   }
 
   has(write: WriteId, start: number): boolean {
-    return this.#entries.has(keyOf(write, start));
+    return this.#blobs.get(write)?.fragments.has(start) === true;
   }
 
   /**
@@ -120,10 +129,12 @@ export class FragmentCache {
    * range that covers the others, or undefined if the span is complete.
    */
   copyTo({ write, start, bytes }: Span, wanted: ByteRange): ByteRange | undefined {
+    const fragments = this.#blobs.get(write)?.fragments;
+    if (fragments === undefined) return { start, end: start + bytes.length };
     let missing: ByteRange | undefined;
     for (let at = 0; at < bytes.length; at += FRAGMENT_BODY_BYTES) {
       const fragment = { start: start + at, end: start + Math.min(bytes.length, at + FRAGMENT_BODY_BYTES) };
-      const place = this.#entries.get(keyOf(write, fragment.start));
+      const place = fragments.get(fragment.start);
       if (place !== undefined && this.#copyVerified(place, bytes.subarray(at, at + FRAGMENT_BODY_BYTES)))
         this.#noteRead(place, fragment, wanted);
       else missing = { start: missing?.start ?? fragment.start, end: fragment.end };
@@ -148,11 +159,12 @@ export class FragmentCache {
   /** Stores verified bytes. */
   store({ write, start, bytes }: Span, { account, readEnd, kind }: Fill): void {
     for (let at = 0; at < bytes.length; at += FRAGMENT_BODY_BYTES) {
-      const key = keyOf(write, start + at);
-      if (this.#entries.has(key)) continue;
+      if (this.has(write, start + at)) continue;
       const fragment = bytes.subarray(at, at + FRAGMENT_BODY_BYTES);
       const slot = this.#takeSlot();
-      slot.key = key;
+      // Making room may have evicted the last fragment of this blob.
+      slot.blob = getOrCreate(this.#blobs, write, () => ({ write, fragments: new Map() }));
+      slot.start = start + at;
       slot.checksum = crc32(fragment);
       slot.readEnd = Math.min(readEnd, start + at + fragment.length);
       slot.period = this.#period;
@@ -160,13 +172,13 @@ export class FragmentCache {
       slot.memory.set(fragment);
       const place = this.#order.add(account, slot);
       if (kind === 'repeated') this.#order.protect(place);
-      this.#entries.set(key, place);
+      slot.blob.fragments.set(slot.start, place);
     }
   }
 
   /** Leaves all slabs to the garbage collector. */
   clear(): void {
-    this.#entries.clear();
+    this.#blobs.clear();
     this.#order.clear();
     this.#free = [];
     this.#slabs = [];
@@ -179,7 +191,7 @@ export class FragmentCache {
     if (crc32(target) === slot.checksum) return true;
     this.#corrupt.add(1);
     this.#logger.error('a cached fragment is corrupt and is read again; test the memory of this machine', {
-      fragment: slot.key,
+      fragment: `${slot.blob?.write}@${slot.start}`,
     });
     this.#evict(slot);
     return false;
@@ -213,7 +225,7 @@ export class FragmentCache {
     const unused = new Set(this.#slabs.filter(({ period }) => period < this.#period).slice(0, spare));
     this.#period += 1;
     if (unused.size === 0) return;
-    for (const { slots } of unused) for (const slot of slots) if (slot.key !== '') this.#evict(slot);
+    for (const { slots } of unused) for (const slot of slots) if (slot.blob !== undefined) this.#evict(slot);
     this.#free = this.#free.filter(({ slab }) => !unused.has(slab));
     this.#slabs = this.#slabs.filter((slab) => !unused.has(slab));
     this.#allowedBytes = this.#slabs.length * SLAB_BYTES;
@@ -231,22 +243,29 @@ export class FragmentCache {
     const slab: Slab = { slots: [], period: this.#period };
     for (let at = 0; at < SLAB_BYTES; at += FRAGMENT_BODY_BYTES) {
       const memory = bytes.subarray(at, at + FRAGMENT_BODY_BYTES);
-      slab.slots.push({ memory, slab, key: '', checksum: 0, readEnd: 0, period: 0, hasEarnedCredit: false });
+      slab.slots.push({
+        memory,
+        slab,
+        blob: undefined,
+        start: 0,
+        checksum: 0,
+        readEnd: 0,
+        period: 0,
+        hasEarnedCredit: false,
+      });
     }
     this.#free.push(...slab.slots);
     this.#usedBytes.set(this.#slabs.push(slab) * SLAB_BYTES);
   }
 
   #evict(slot: Slot): void {
-    this.#order.remove(present(this.#entries.get(slot.key), 'the entry of a used slot'));
-    this.#entries.delete(slot.key);
-    slot.key = '';
+    const { write, fragments } = present(slot.blob, 'the blob of a used slot');
+    this.#order.remove(present(fragments.get(slot.start), 'the entry of a used slot'));
+    fragments.delete(slot.start);
+    if (fragments.size === 0) this.#blobs.delete(write);
+    slot.blob = undefined;
     this.#free.push(slot);
   }
-}
-
-function keyOf(write: WriteId, start: number): string {
-  return `${write}@${start}`;
 }
 
 /** The whole fragments that contain a range of a blob. The last fragment of a blob may be short. */
