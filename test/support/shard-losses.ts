@@ -19,10 +19,10 @@ export class ShardLosses {
   }
 
   /** Deletes the first `count` shards of the record's first blob. */
-  lose({ blobs: [{ write, nodes }] }, count = nodes.length): void {
+  lose({ blobs: [{ write, nodes }] }, count = nodes.length, { isNoticed = true } = {}): void {
     for (const [index, node] of nodes.slice(0, count).entries()) {
       this.probes.shards.stored.get(node).delete(shardKeyText({ writeId: write, index }));
-      this.#lacking.add(node);
+      if (isNoticed) this.#lacking.add(node);
     }
   }
 }

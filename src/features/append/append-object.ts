@@ -183,7 +183,7 @@ function commit(context: ObjectContext, request: AppendInput, stored: Stored): P
   const { body, signal } = request;
   const condition = (): boolean =>
     merging.isIntact() && adding.isIntact() && versioningOf(context, request.bucket) === undefined;
-  const target = { ...request, condition, reservation, shardsNeeded: 'none' } as const;
+  const target = { ...request, condition, reservation, shardsNeeded: 'none', isAppend: true } as const;
   let tries = 0;
   let merge: Merge | undefined;
   // The preconditions do not limit the tries: a change that keeps the bytes must not fail the request.

@@ -77,7 +77,7 @@ async function tryToRename(context: ObjectContext, request: RenameRequest): Prom
   if (otherKey !== undefined) return { kind: 'ambiguous', otherKey };
   const failed = failedPrecondition(request, source.record, target?.record);
   if (failed !== undefined) return failed;
-  await requireReadable(context, source.record, target !== undefined);
+  await requireReadable(context, request, source.record, target !== undefined);
   const found = target === undefined ? 'absent' : { revision: target.revision };
   const decision = {
     source,
@@ -92,10 +92,12 @@ async function tryToRename(context: ObjectContext, request: RenameRequest): Prom
 /** An object under a disabled or deleted KMS key may get a free name, but must not replace a readable one. */
 async function requireReadable(
   context: ObjectContext,
+  { conditions }: RenameRequest,
   source: ObjectRecord,
   replaces: boolean,
 ): Promise<void> {
-  await requireReadableBlobs(context, source);
+  // Without conditions, the commit also replaces an object that is written meanwhile.
+  await requireReadableBlobs(context, source, { mayReplace: replaces || unconditional(conditions) });
   if (replaces && source.kms !== undefined) await context.kmsSecrets.secretOf(source.kms);
 }
 

@@ -11,6 +11,7 @@
 // their nodes are still in the ring (removed-nodes.ts). Otherwise the result is `raced`.
 
 import { assert } from '../../base/core/assert.ts';
+import { UnreadableError } from '../../base/core/errors.ts';
 import type { Expectation, Versioned, ViewCondition } from '../../metadata/records/commits.ts';
 import type { ObjectAddress } from '../../metadata/tables/object-table.ts';
 import { withStorableArrival } from './arrival.ts';
@@ -41,6 +42,8 @@ export interface CommitTarget extends QuotaTarget, Requested {
   readonly note?: EventNote | undefined;
   /** Present if the record takes over the blobs of another object. Default: `floor`. */
   readonly shardsNeeded?: ShardsNeeded;
+  /** The record keeps all bytes of the one that it replaces. */
+  readonly isAppend?: boolean;
 }
 
 export interface CommitBasis {
@@ -105,10 +108,20 @@ export function tryCommit(
   );
   const record = withoutRemovedNodes(context, proposed, target.shardsNeeded);
   const takesBlobs = target.shardsNeeded !== undefined || target.completes !== undefined;
-  const checking = takesBlobs ? requireReadableBlobs(context, record) : undefined;
-  return checking === undefined
-    ? storeWithinQuota(context, target, record, basis)
-    : checking.then(() => storeWithinQuota(context, target, record, basis));
+  const checking = takesBlobs
+    ? requireReadableBlobs(context, record, {
+        mayReplace: basis.expected !== 'absent' && target.isAppend !== true,
+      })
+    : undefined;
+  if (checking === undefined) return storeWithinQuota(context, target, record, basis);
+  return checking.then(
+    () => storeWithinQuota(context, target, record, basis),
+    (error: unknown) => {
+      // The shards of a source that has changed meanwhile are not lost.
+      if (error instanceof UnreadableError && target.condition?.() === false) return { kind: 'raced' };
+      throw error;
+    },
+  );
 }
 
 function storeWithinQuota(

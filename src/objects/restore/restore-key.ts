@@ -91,7 +91,7 @@ async function write(
   const { room, snapshots } = context.metadata;
   room.require('object');
   if (request.dryRun) {
-    await requireReadableBlobs(context, record);
+    await requireReadableBlobs(context, record, { mayReplace: current !== undefined });
     return restored;
   }
   const condition = (): boolean => snapshots.isUnchanged(sourceAddressOf(request), source.revision);

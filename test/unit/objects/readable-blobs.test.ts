@@ -66,7 +66,7 @@ describe.each(Object.entries(WRITES))('%s', (_name, prepare) => {
     expect(bench.record('target')).not.toBe(before);
   });
 
-  test.each([0, 1])('asks no node if %i of them lack shards', async (count) => {
+  test.each([0, 1])('starts no search if %i of the nodes lack shards', async (count) => {
     const [{ source, write }, before] = [await prepare(), bench.record('target')];
     losses.lose(source, count);
     const asked = jest.spyOn(bench.context.recordProbe, 'faultOf');
@@ -74,6 +74,39 @@ describe.each(Object.entries(WRITES))('%s', (_name, prepare) => {
     expect(bench.record('target')).not.toBe(before);
     expect(asked).not.toHaveBeenCalled();
   });
+});
+
+describe.each(['a copy', 'a completed upload'])('%s', (name) => {
+  test('replaces nothing with shards whose loss no node has noticed', async () => {
+    const [{ source, write }, before] = [await WRITES[name](), bench.record('target')];
+    losses.lose(source, 2, { isNoticed: false });
+    await expect(write()).rejects.toMatchObject({ code: 'shards-unavailable' });
+    expect(bench.record('target')).toBe(before);
+  });
+
+  test('does not wait for a silent node if the others have enough shards', async () => {
+    const [{ write }, before] = [await WRITES[name](), bench.record('target')];
+    jest.spyOn(bench.shards, 'stat').mockImplementationOnce(() => new Promise(() => {}));
+    await write();
+    expect(bench.record('target')).not.toBe(before);
+  });
+});
+
+test('a copy starts again if its source is replaced and reclaimed while the nodes are asked', async () => {
+  const { source, write } = await WRITES['a copy']();
+  const stat = bench.shards.stat.bind(bench.shards);
+  let replacing;
+  jest.spyOn(bench.shards, 'stat').mockImplementation(async (...call) => {
+    await (replacing ??= bench.put('source', 'new').then(() => losses.lose(source)));
+    return stat(...call);
+  });
+  expect(await write()).toMatchObject({ kind: 'copied', record: { size: 3 } });
+});
+
+test('an append asks no node', async () => {
+  const asked = jest.spyOn(bench.shards, 'stat');
+  await (await WRITES['an append']()).write();
+  expect(asked).not.toHaveBeenCalled();
 });
 
 test('a part is not copied from a lost object', async () => {
