@@ -79,7 +79,7 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
   readonly #startedMs: number;
 
   constructor(context: BlobContext, blob: BlobName & NewBlob & Partial<Narrowing>, shape: BlobShape) {
-    const { layout, isStrict = false, home = context.self, takers } = blob;
+    const { layout, isStrict = false, home = context.self, takers, avoided } = blob;
     const pool = context.ring.poolOf(layout);
     this.shape = shape;
     this.writeId =
@@ -97,7 +97,13 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
     const steer = context.room?.steering(pool, shape.k + shape.m, shardBytes(shape, 0));
     const steerToTakers: NewBlob['steer'] =
       takers && ((order) => (steer?.(order) ?? order).filter((node) => takers.includes(node)));
-    const wish = { layout, isStrict, steer: steerToTakers ?? steer, home: takesCopy ? home : undefined };
+    const wish = {
+      layout,
+      isStrict,
+      avoided,
+      steer: steerToTakers ?? steer,
+      home: takesCopy ? home : undefined,
+    };
     const choice = pool.choose(wish, this.#objectHash, this.indices, context.shards);
     if (choice === undefined)
       throw new PredastoreError('store-failed', 'no active node has a working disk of that kind');
@@ -135,12 +141,20 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
 
   /** The layout with which the blob keeps its parity, if nodes that are away would cost it shards. */
   get narrowing(): Narrowing | undefined {
-    const { shards } = this.#context;
-    const [layout, choice] = [this.#layout, this.#choice];
     return narrowingOf(
-      { layout, pool: this.#pool, choice, storedShards: this.indices.length },
-      (node) => !choice.isUp(node) || shards.isRefused(node) || shards.hasHungDisk(node, layout),
+      { layout: this.#layout, pool: this.#pool, choice: this.#choice, storedShards: this.indices.length },
+      (node) => this.#isAway(node),
     );
+  }
+
+  /** Whether every shard has a node that can take it. */
+  get isFullyPlaced(): boolean {
+    return this.#choice.surplus.length === 0 && !this.chosenNodes.some((node) => this.#isAway(node));
+  }
+
+  #isAway(node: NodeId): boolean {
+    const { shards } = this.#context;
+    return !this.#choice.isUp(node) || shards.isRefused(node) || shards.hasHungDisk(node, this.#layout);
   }
 
   /** Whether the shards leave every node far from full. */

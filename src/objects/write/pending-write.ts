@@ -14,6 +14,8 @@ export class PendingWrite {
   cancellation: WriteWatch | undefined;
   readonly #metadata: MetadataStore;
   #watch: WriteWatch | undefined;
+  /** That of the first write, if keep-parity.ts has begun a second. Either may be committed. */
+  #earlier: WriteWatch | undefined;
 
   constructor(metadata: MetadataStore) {
     this.#metadata = metadata;
@@ -21,10 +23,13 @@ export class PendingWrite {
 
   /** The condition for a commit that names the shards. An empty body has none that could be marked. */
   readonly isIntact: ViewCondition = () =>
-    this.#watch?.isMarkedOrphan() !== true && this.cancellation?.isMarkedOrphan() !== true;
+    this.#watch?.isMarkedOrphan() !== true &&
+    this.#earlier?.isMarkedOrphan() !== true &&
+    this.cancellation?.isMarkedOrphan() !== true;
 
   /** Must be called before the first shard is durable. */
   begin(write: WriteId): void {
+    this.#earlier = this.#watch;
     this.#watch = this.#metadata.objects.watchWrite(write);
   }
 
@@ -39,6 +44,7 @@ export class PendingWrite {
 
   end(): void {
     this.#watch?.end();
+    this.#earlier?.end();
   }
 }
 

@@ -1,8 +1,10 @@
 // Stores a body as one blob, or as none if it is empty. Its metadata record is embedded in every shard.
 
+import { present } from '../../base/core/assert.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { writeInClass } from './class-write.ts';
 import { DigestCheck, type VerifiedDigests } from './digest-check.ts';
+import { keepParity } from './keep-parity.ts';
 import type { PendingWrite } from './pending-write.ts';
 import { writeBlob, type BlobWrite } from './write-blob.ts';
 import { encodeEmbeddedRecord, embeddedBucketOf, type EmbeddedRecord } from './embedded-record.ts';
@@ -63,17 +65,20 @@ export async function storeBody<R extends Described>(
       ...part,
     } as EmbeddedRecord);
   };
-  const { blob, digests, nearFull, overflow } = await writeInClass(context, {
+  let write: BlobWrite | undefined;
+  const first = await writeInClass(context, {
     storageClass,
     fullCopy: hasFastReadOption(bucket.settings, 'fullCopy', key),
-    write: (layout) =>
-      writeBlob(
-        context,
-        { bucket: bucket.name, key, layout, body, signal, rechecksNodes: true, ...keep },
-        seal,
-      ),
+    write: (layout) => {
+      write = { bucket: bucket.name, key, layout, body, signal, rechecksNodes: true, ...keep };
+      return writeBlob(context, write, seal);
+    },
   });
-  return { record: describe([blob], digests), nearFull, overflow };
+  const { blob, digests, nearFull } =
+    first.blob.missing === undefined
+      ? first
+      : await keepParity(context, present(write, 'the write'), seal, first);
+  return { record: describe([blob], digests), nearFull, overflow: first.overflow };
 }
 
 /** The checksums of a record, absent when there are none. */

@@ -7,7 +7,7 @@
 //
 // While nodes are away, the blob gets a narrower code (narrowed-layout.ts), unless its larger shards would
 // leave a node nearly full. Nodes without a connection are dialled first, because only that shows whether
-// they are away. A node that fails after the choice of the code costs its shard.
+// they are away. A node that fails after the choice of the code costs its shard (see keep-parity.ts).
 //
 // Invariants:
 //   W1. The upload queues of the shards bound the memory, whatever the size of the body.
@@ -76,6 +76,11 @@ export async function writeBlob(
   } finally {
     meter?.stop();
   }
+}
+
+/** Whether a write that began now would lack no shard. */
+export async function canStoreAllShards(context: BlobContext, write: BlobWrite): Promise<boolean> {
+  return (await placeShards(context, write, shapeOf(write))).isFullyPlaced;
 }
 
 function shapeOf({ layout: { k, m }, body }: BlobWrite): BlobShape {

@@ -40,6 +40,8 @@ export interface NewBlob {
    * and it can wait.
    */
   readonly isStrict?: boolean;
+  /** Nodes that count as down, because they have just failed to store these bytes. */
+  readonly avoided?: readonly NodeId[] | undefined;
   /** Corrects the order of the ring for the room of the nodes. */
   readonly steer?: ((order: readonly NodeId[]) => readonly NodeId[]) | undefined;
 }
@@ -149,7 +151,8 @@ export class Pool implements PlacementRing {
     links: Pick<ShardClient, 'condition' | 'isRedialled' | 'hasHungDisk'>,
   ): NodeChoice | undefined {
     const { k, m, floor } = blob.layout;
-    const answers = (node: NodeId): boolean => links.condition(node) !== 'down';
+    const answers = (node: NodeId): boolean =>
+      links.condition(node) !== 'down' && blob.avoided?.includes(node) !== true;
     const all = this.#orderFor(blob, hash);
     const order = withRepeats(this.#preferred(blob, all, answers), k + m, this.members);
     if (order.length === 0) return undefined;

@@ -16,7 +16,9 @@ let cluster;
 let wire;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1, s3: NO_READ_CACHE });
+  // Nodes that count as nearly full take no narrowed write, so a write beside a stopped node lacks a shard.
+  const config = '[watermark]\nnear_full_fraction = 0.9';
+  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1, config, s3: NO_READ_CACHE });
   wire = cluster.wire(1, { silenceMs: 30_000 });
   await wire.send({ method: 'PUT', path: '/kept' });
 }, 120_000);
@@ -34,7 +36,6 @@ test('the other nodes learn that a node stops without contacting it', async () =
 }, 120_000);
 
 test('a node reports its repair debt while it cannot rebuild the shards', async () => {
-  // The write loses a shard, because it begins before any node has noticed the outage.
   await cluster.pause(2);
   const { headers } = await wire.send({ method: 'PUT', path: '/kept/meanwhile', body });
   expect(headers['x-spx-degraded-write']).toBe('1');

@@ -66,12 +66,8 @@ test('kill -9 of a machine during PUTs and GETs: the others go on, every acknowl
   await expectAll(patient);
 }, 180_000);
 
-test('writes while a node is known to be down keep their parity', async () => {
+test('writes while a node is down keep their parity', async () => {
   const client = cluster.s3(2, 6);
-  // Node 2 has been idle, so it may learn of the outage only from this write.
-  const first = verifiableBytes(500_000);
-  await client.send(new PutObjectCommand({ Bucket, Key: 'away/first', Body: first }));
-  acknowledged.set('away/first', first);
   let degraded: string | undefined;
   client.middlewareStack.add(
     (next) => async (args) => {

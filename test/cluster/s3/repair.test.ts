@@ -91,7 +91,7 @@ test('what was written while a node was away gets the whole code without rs set:
   // The next write begins before any node has noticed the outage.
   await cluster.pause(3);
   await put(client, 'interrupted', 300_000);
-  expect(seen.last['x-spx-degraded-write']).toBe('1');
+  expect(seen.last['x-spx-degraded-write']).toBeUndefined();
   await cluster.powerOff(3);
   await put(client, 'plain', 10 * MIB + 12_345);
   expect(seen.last['x-spx-degraded-write']).toBeUndefined();
@@ -111,7 +111,6 @@ test('what was written while a node was away gets the whole code without rs set:
   objects.set('copy', objects.get('plain')!);
   expect(await dataShards()).toEqual([1, 2]);
   await cluster.restart(3);
-  await until(async () => (await maintenance(3)).repair.journal_paid >= 1);
   await until(async () => String(await dataShards()) === '2');
   await until(async () => {
     const { repair } = await maintenance(3);

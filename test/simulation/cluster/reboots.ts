@@ -6,7 +6,7 @@ import { endOutages, LOSSES, OUTAGES } from './faults.ts';
 import type { Shape } from './shapes.ts';
 import { Violation } from './violation.ts';
 
-/** By then every node has noticed the outage, even without a request (docs/internals/reliability.md). */
+/** By then every node has noticed the outage, even without a request. Earlier writes find it out themselves. */
 const NOTICED_WITHIN_MS = 35_000;
 const CALLS = 60;
 const ABSENCES = ['the power is cut', 'the machine is paused', 'the machine is cut off'];
@@ -51,12 +51,11 @@ async function writeDuringAbsence(context: Context): Promise<void> {
   const absence = chance.pick(ABSENCES);
   site.note(`${absence} (${context.host.name})`);
   OUTAGES[absence]!(context);
-  await site.time.sleep(NOTICED_WITHIN_MS);
+  await site.time.sleep(chance.pick([0, NOTICED_WITHIN_MS]));
   await clients.do((workload) => workload.work(CALLS));
   await clients.do((workload) => workload.pause());
   const [incomplete] = checks.incompleteBlobs();
-  if (incomplete !== undefined)
-    throw new Violation(`a write during a known outage lacks parity: ${incomplete}`);
+  if (incomplete !== undefined) throw new Violation(`a write during an outage lacks parity: ${incomplete}`);
 }
 
 async function requireWidening({ site, clients, checks }: Context): Promise<void> {

@@ -1,9 +1,10 @@
 // Copies by reference: same bytes without moving one, and never a reference to blobs that may be gone.
 
 import { randomBytes } from 'node:crypto';
-import { describe, expect, test } from '@jest/globals';
+import { describe, expect, jest, test } from '@jest/globals';
 import type { CopyOutcome, CopyRequest } from '../../../src/objects/multipart-store.ts';
 import { createDigest } from '../../../src/base/platform/digests.ts';
+import { BlobShards } from '../../../src/objects/write/blob-shards.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 
 function copy(
@@ -96,6 +97,8 @@ describe('a copy is refused', () => {
       bench.metadata.objects.put({ bucketId: bench.at('a').bucket.id, key: 'a' }, record, 'any');
     await store({ ...complete, blobs: [{ ...blob, missing: [2] }] });
     bench.shards.fault(blob.nodes[2], { refuses: true });
+    // The other nodes have no room for a narrower code.
+    jest.spyOn(BlobShards.prototype, 'hasPlentyOfRoom').mockResolvedValueOnce(false);
     bench.metadata.before = async (step) => {
       if (step !== 'object.put') return;
       bench.metadata.before = () => {};

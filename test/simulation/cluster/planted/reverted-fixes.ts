@@ -21,6 +21,8 @@ const PROTECTION: Bugs = {
   ],
   // A write during an outage gives up its parity.
   'never-narrowed': [['src/objects/write/write-blob.ts', 'fits ? narrowed : shards', 'shards']],
+  // A write that begins before its node has noticed an outage lacks parity.
+  'never-stored-again': [['src/objects/write/store-body.ts', 'first.blob.missing === undefined', 'true']],
   // An append during an outage merges complete blobs into one that lacks shards.
   'degraded-merge': [['src/features/append/merge-blobs.ts', 'keepsProtection(context, rewrite)', 'true']],
   // UpdateObjectEncryption during an outage exchanges complete blobs for one that lacks shards.

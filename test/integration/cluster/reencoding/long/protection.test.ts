@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { bodyOf } from '../../../../../src/base/core/body.ts';
 import { appendToObject } from '../../../../../src/features/append/append-object.ts';
+import { BlobShards } from '../../../../../src/objects/write/blob-shards.ts';
 import { decodeEmbeddedRecord } from '../../../../../src/objects/write/embedded-record.ts';
 import { progressLines } from '../../../../../src/tools/cli/commands/class-text.ts';
 import { WriteRoom } from '../../../../../src/storage/placement/write-room.ts';
@@ -229,6 +230,8 @@ test.each([
 test('a merge that loses a shard without warning is discarded, and the append succeeds', async () => {
   await bench.put('log', body);
   await append('log', body, 7);
+  // The other nodes have no room to store it again with a narrower code.
+  jest.spyOn(BlobShards.prototype, 'hasPlentyOfRoom').mockResolvedValueOnce(false);
   const store = bench.shards.put.bind(bench.shards);
   jest.spyOn(bench.shards, 'put').mockImplementation((node, shard) => {
     if (shard.lengthBytes > body.length) bench.shards.fault(3, { refuses: true });
