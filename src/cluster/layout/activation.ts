@@ -31,7 +31,7 @@ export interface ActivationPlan {
   readonly self: NodeId;
   readonly directory: DataDirectory;
   readonly isInRing: () => boolean;
-  /** Chooses the code 1+0. Resolves with false if the cluster has parity, or was asked for it since the join. */
+  /** Chooses the code 1+0. Resolves with false if parity was chosen since the join. */
   readonly declineParity: () => Promise<boolean>;
   readonly changeRing: (request: RequestOf<'AdminMembership'>) => Promise<unknown>;
 }

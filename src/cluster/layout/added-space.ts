@@ -46,7 +46,7 @@ export interface Addition {
   readonly place: (Omit<AddedSpace, 'bytes'> & { readonly space: SpaceStat | undefined }) | undefined;
   /** What the operator has asked for, if anything. */
   readonly parity: boolean | undefined;
-  /** A machine that joins. Its node stores `--no-parity` when it starts, so that a failed join chooses nothing. */
+  /** A joining machine stores `--no-parity` when it starts, so that a failed join chooses nothing. */
   readonly startsLater?: boolean;
 }
 
