@@ -1,8 +1,8 @@
 // Produces one page of a listing by scanning one or several ordered tables, in UTF-8 byte order of the keys.
 //
-// The scan rolls up keys with a common prefix by seeking past the whole group, so the cost depends on the
-// size of the page, even in a directory of a million entries. The scan is synchronous, so a page comes from
-// one snapshot and no LMDB cursor outlives it.
+// The scan rolls up keys with a common prefix by seeking past the whole group, unless that has only a few
+// rows. The cost therefore depends on the size of the page, even in a directory of a million entries. The
+// scan is synchronous, so a page comes from one snapshot and no LMDB cursor outlives it.
 //
 // A marker has the same meaning as in AWS S3:
 //   - If it is a common prefix of this query (such as "photos/" at the end of a page), the whole group is
@@ -218,6 +218,9 @@ class PageScan<Entry> {
   }
 }
 
+/** A new scan opens two LMDB cursors, which costs several times as much as passing this many rows. */
+const PASSED_ROWS_MAX = 24;
+
 /** A position in one table. */
 class Cursor {
   readonly source: Source;
@@ -234,7 +237,12 @@ class Cursor {
   /** Goes forward only. */
   seek(to: Buffer): void {
     const start = bounded(to);
-    if (this.#isEnded || (this.found !== undefined && this.found.rowKey >= latin1Of(start))) return;
+    const startKey = latin1Of(start);
+    if (this.#isEnded || (this.found !== undefined && this.found.rowKey >= startKey)) return;
+    for (let passed = 0; this.#iterator !== undefined && passed <= PASSED_ROWS_MAX; passed += 1) {
+      const next = this.#iterator.next();
+      if (next.done === true || next.value[0] >= startKey) return this.#moveTo(next);
+    }
     this.close();
     if (start.compare(this.end) < 0)
       this.#iterator = this.source.rows.unverifiedRows({ start, end: this.end });
@@ -242,7 +250,10 @@ class Cursor {
   }
 
   advance(): void {
-    const next = this.#iterator?.next();
+    this.#moveTo(this.#iterator?.next());
+  }
+
+  #moveTo(next: IteratorResult<Row> | undefined): void {
     if (next === undefined || next.done === true) {
       this.#isEnded = true;
       this.#iterator = undefined;

@@ -3,7 +3,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 
 import { encodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { objectSubject } from '../../../src/metadata/subjects.ts';
@@ -93,6 +93,26 @@ describe('listing', () => {
       ),
       { numRuns: 400 },
     );
+  });
+
+  test('folders of every size are listed once, with the keys between them', async () => {
+    const keys = Array.from({ length: 60 }, (_, size) => [
+      ...Array.from({ length: size }, (__, file) => `${size}/${file}`),
+      ...(size % 3 === 0 ? [`${size}x`] : []),
+    ]).flat();
+    await store('sizes', keys);
+    const query = { bucketId: 'sizes', prefix: '', delimiter: '/', after: '' };
+    expect(names(scanObjects(view.tables, { ...query, limit: 1000 }))).toEqual(model(keys, query));
+  });
+
+  test('a listing of small folders reads the table in one scan', async () => {
+    const keys = Array.from({ length: 1000 }, (_, file) => `${file % 100}/${file}`);
+    await store('small', keys);
+    const scans = jest.spyOn(view.tables.objects, 'unverifiedRows');
+    const query = { bucketId: 'small', prefix: '', delimiter: '/', after: '', limit: 1000 };
+    expect(scanObjects(view.tables, query).entries).toHaveLength(100);
+    expect(scans).toHaveBeenCalledTimes(1);
+    scans.mockRestore();
   });
 
   test('neighbouring buckets do not see each other', async () => {
