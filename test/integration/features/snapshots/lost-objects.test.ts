@@ -170,6 +170,19 @@ test.each([
   expect(await bench.base.read(Bucket, 'good')).toBe('text');
 });
 
+test('neither a rename nor a restore replaces an object with one whose loss no node has noticed', async () => {
+  jest.spyOn(context.recordProbe, 'mayLackShards').mockReturnValue(false);
+  const Bucket = await bench.bucketWith({ key: 'old' });
+  await bench.ask('CopyObject', { Bucket, Key: 'twin', CopySource: `${Bucket}/key` });
+  const Snapshot = await bench.snapshot(Bucket);
+  await bench.put(Bucket, 'key', 'new');
+  losses.lose(await recordOf(Bucket, 'twin'));
+  const renaming = bench.ask('RenameObject', { Bucket, Key: 'key', RenameSource: `${Bucket}/twin` });
+  await expect(renaming).rejects.toMatchObject({ code: 'shards-unavailable' });
+  expect(await bench.restore({ Bucket, Snapshot })).toMatchObject({ errors: { key: 'ServiceUnavailable' } });
+  expect(await bench.base.read(Bucket, 'key')).toBe('new');
+});
+
 describe('a restore whose question is open while a client adds a key', () => {
   async function restoreWith(flags, secondAnswer) {
     const Bucket = await bench.bucketWith({ key: 'old' });
