@@ -58,6 +58,18 @@ async function expectToSurvive(...groups: readonly (readonly Machine[])[]): Prom
   }
 }
 
+/** The machines lose their disks at the same time, and are recovered as the manual says. */
+async function expectToRefill(lost: readonly Machine[]): Promise<void> {
+  const verdict = await site.health();
+  site.saveConfigurations();
+  await Promise.all(lost.map((machine) => machine.kill()));
+  for (const machine of lost) site.reinstall(machine);
+  const other = site.members.find((machine) => !lost.includes(machine))!;
+  await site.expectIntact([other]);
+  await site.recover(lost);
+  await site.expectRecovered(verdict);
+}
+
 test('one machine with two disks survives the loss of either', async () => {
   await begin();
   const [addDisk] = documentedCommands('disks.md', 'Add a disk', 1);
@@ -91,7 +103,8 @@ test('three machines survive the loss of any one, and five with 3+2 that of two'
   await expectCode('2+1');
   await site.run(site.first, 'predastore rs set 3+2 --wait');
   await writeDuringReboots(site.members);
-  await expectToSurvive(site.members.slice(0, 2), site.members.slice(2, 4), [site.members[4]!, site.first]);
+  await expectToSurvive(site.members.slice(0, 2), site.members.slice(2, 4));
+  await expectToRefill([site.members[4]!, site.first]);
 });
 
 test('a chosen code stays, and a directory on the same file system changes nothing', async () => {

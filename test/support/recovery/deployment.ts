@@ -228,7 +228,8 @@ export class Deployment {
     const withNewDisk = machines.filter(({ nodeDir }) => !existsSync(nodeDir));
     await this.stop(machines);
     for (const machine of machines) {
-      const peer = this.members.find((other) => other !== machine);
+      const others = this.members.filter((other) => other !== machine);
+      const peer = others.find((other) => !machines.includes(other)) ?? others[0];
       const options = [...this.disks.map((disk) => `--disk ${disk}`), peer ? `--peer ${peer.address}` : ''];
       const suffix = existsSync(machine.nodeDir) ? '' : options.join(' ');
       for (const step of [plan!, apply!]) await this.run(machine, `${step.trim()} ${suffix}`);
