@@ -78,6 +78,7 @@ test('the next node may restart once all have caught up', async () => {
     },
   );
   expect(await waiting).toMatchObject({ code: 0, text: expect.stringMatching(/^Healthy: /m) });
+  expect((await cluster.ask(2, 'AdminMaintenance')).repair).toMatchObject({ journal_paid: 1 });
   await cluster.stop(3);
   expect((await wire.send({ method: 'GET', path: '/kept/meanwhile' })).body.equals(body)).toBe(true);
 }, 120_000);
