@@ -154,11 +154,8 @@ function choicesOf(text: string, name: string, items: AnyShape | undefined): rea
 /** Removes `aws-chunked`, which describes the transfer and not the content. */
 function withoutFraming(value: string): string | undefined {
   if (!value.includes('aws-chunked')) return value;
-  const rest = value
-    .split(',')
-    .map(trimmed)
-    .filter((token) => token !== 'aws-chunked' && token !== '');
-  return rest.length === 0 ? undefined : rest.join(',');
+  const rest = value.split(',').filter((token) => !['aws-chunked', ''].includes(trimmed(token)));
+  return rest.length === 0 ? undefined : trimmed(rest.join(','));
 }
 
 function metadataOf(headers: Headers, prefix: string): Record<string, string> | undefined {
