@@ -82,7 +82,6 @@ const BY_ROOT: Readonly<Record<string, Rewrites>> = {
       without('false', 'ExcludeFolders'),
     ],
   },
-  Delete: { Object: [without('', 'VersionId')] },
   CreateBucketConfiguration: { CreateBucketConfiguration: [locationAsRegion] },
 };
 
@@ -156,11 +155,10 @@ function find(element: XmlElement, name: string): XmlElement | undefined {
   return element.content.find((child) => child.name === name);
 }
 
-/** White space is significant only in a prefix and in a version id. */
+/** White space is significant only in a prefix. */
 function holds(element: XmlElement, value: string): boolean {
   if (element.content.length > 0) return false;
-  const isExact = element.name === 'Prefix' || element.name === 'VersionId';
-  return (isExact ? element.peekText() : element.peekText().trim()) === value;
+  return (element.name === 'Prefix' ? element.peekText() : element.peekText().trim()) === value;
 }
 
 function leafOf(name: string, text: string): XmlElement {

@@ -13,6 +13,10 @@ export interface RoutedRequest {
   readonly headers: IncomingHttpHeaders;
 }
 
+export function isFromMinioSdk(headers: IncomingHttpHeaders): boolean {
+  return headers['user-agent']?.startsWith('MinIO ') === true;
+}
+
 export interface Extension {
   /** Completes "Predastore does not have MinIO's …". */
   readonly feature: string;
@@ -163,7 +167,7 @@ const OF_BUCKETS: readonly Extension[] = [
     alternative: "Name one of AWS's storage classes, and give it disks with `predastore class`.",
     // Other clients get AWS's error for an unknown class.
     elements: ['StorageClass'],
-    applies: ({ headers }) => headers['user-agent']?.startsWith('MinIO ') === true,
+    applies: ({ headers }) => isFromMinioSdk(headers),
   },
   {
     feature: 'compression by lifecycle rules',

@@ -7,6 +7,7 @@ import { nextTurn } from '../../../base/platform/clock.ts';
 import { readDeclared, renderMembers } from '../document-codec.ts';
 import { readFields, replyHeaders } from '../field-codec.ts';
 import { invalidValue } from '../invalid-values.ts';
+import { isFromMinioSdk } from '../minio/extensions.ts';
 import type { GatewayReply, GatewayRequest } from '../operation.ts';
 import { checkKey } from '../request-target.ts';
 import { document } from '../xml.ts';
@@ -21,8 +22,12 @@ export async function deleteObjects(request: GatewayRequest): Promise<GatewayRep
     throw malformedXml(`List 1 to ${LIST_KEYS_MAX} objects.`);
   // An error for each such key would repeat it, and make the reply much longer than the request.
   for (const { Key } of Objects) checkKey(Key);
-  // An unset variable in a script must not select the current version.
-  if (Objects.some(({ VersionId }) => VersionId === '')) throw invalidValue('versionId', '');
+  for (const entry of Objects) {
+    if (entry.VersionId !== '') continue;
+    // An unset variable in a script must not select the current version. MinIO's SDKs write an absent id so.
+    if (!request.minioDialect && !isFromMinioSdk(request.headers)) throw invalidValue('versionId', '');
+    Reflect.deleteProperty(entry, 'VersionId');
+  }
   const { result } = await request.call('DeleteObjects', { ...fields, Delete: { Objects, Quiet } });
   return replyOf(Quiet ? { Errors: result.Errors ?? [] } : result);
 }

@@ -157,11 +157,12 @@ const XML = {
 };
 
 /** Passes a request through the routes of the gateway, without a socket. */
-function send(line, text, call, minioDialect) {
+function send(line, text, call, minioDialect, userAgent = 'test') {
   const [method, path] = line.split(' ');
   const bytes = Buffer.from(text);
   const digest = createHash('md5').update(bytes).digest('base64');
-  const headers = text === '' ? {} : { 'content-length': String(bytes.length), 'content-md5': digest };
+  const content = text === '' ? {} : { 'content-length': String(bytes.length), 'content-md5': digest };
+  const headers = { ...content, 'user-agent': userAgent };
   const body = {
     expect: () => undefined,
     async *[Symbol.asyncIterator]() {
@@ -278,6 +279,13 @@ describe('an empty version id', () => {
       code: 'InvalidArgument',
       message: 'Version id cannot be the empty string',
     });
+  });
+
+  test('counts as absent in a deletion by minio-js without the dialect', async () => {
+    let sent;
+    const record = async (_name, parameters) => ((sent = parameters), { result: {}, headers: {} });
+    await send('POST ?delete', deletion, record, false, 'MinIO (linux; x64) minio-js/8.0.7');
+    expect(sent.Delete.Objects).toEqual([{ Key: 'dog' }, { Key: 'cat' }]);
   });
 
   test("counts as absent in a deletion in MinIO's dialect, because its SDKs write it so", async () => {
