@@ -5,8 +5,9 @@
 //     [--ca FILE] [--one-at-a-time] [--wait 'NAME=COMMAND']… [--nats NAME] [--no-versioning NAME] [--raw FILE]
 //     [--nodes 3] [--cpu-limit 1.1] NAME=ENDPOINT[,PID…]|NAME=CHECKOUT …
 //
-// For a built checkout, the script runs a cluster of --nodes nodes in TMPDIR, with TLS on NATS. It
-// deletes what each round has stored there, and lets no reclaim overlap a later row.
+// For a built checkout, the script runs a cluster of --nodes nodes in TMPDIR, with TLS on NATS and
+// without scrubbing, and sends the requests to a node that does not lead the metadata. It deletes what each
+// round has stored there, and lets no reclaim overlap a later row.
 // --cpu-limit fails the run if a row costs the first store more than that multiple of the second's CPU time.
 // The first store is compared with the others. The pids are those of a store's server processes: the script
 // reads their CPU time and memory, and with --one-at-a-time it pauses them while it measures another store.

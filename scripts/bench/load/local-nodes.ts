@@ -13,6 +13,7 @@ import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { PROJECT_DIRECTORY } from '../../../src/base/platform/version.ts';
 import { present } from '../../../src/base/core/assert.ts';
+import type { NodeId } from '../../../src/base/core/ids.ts';
 import { RECLAIM_GRACE_MIN_MS } from '../../../src/base/core/limits.ts';
 import { runningProcess, signalProcess } from '../../../src/storage/data-directory/process-record.ts';
 import type { NatsAccess } from './nats-route.ts';
@@ -25,7 +26,9 @@ export const IDENTITY = {
 };
 export const ACCOUNT = '111111111111';
 
-const CHECKOUT_SETTINGS = `[nats]\ntls = true\n[reclaim]\ngrace_seconds = ${RECLAIM_GRACE_MIN_MS / 1000}`;
+/** Only a store that has its objects when the first scrub begins would scrub, and for the whole comparison. */
+const CHECKOUT_SETTINGS = `[nats]\ntls = true\n[scrub]\nenabled = false
+[reclaim]\ngrace_seconds = ${RECLAIM_GRACE_MIN_MS / 1000}`;
 
 async function nodeEnvironment(): Promise<NodeJS.ProcessEnv> {
   const cacheDirectory = join(PROJECT_DIRECTORY, '.cache');
@@ -93,20 +96,34 @@ export async function startCheckout(
   predastore('dev', 'up', '--wait');
   const clientKey = predastore('client-key', '--json', join(parent, 'client.nk'));
   const { environment } = JSON.parse(clientKey) as Pick<NatsAccess, 'environment'>;
-  // A NATS client picks one of its servers at random. With only that of the first node, every load uses the
-  // node of the HTTPS endpoint, so that two stores are compared with the same placement of their clients.
-  const [firstServer] = present(environment['NATS_URL'], 'the NATS servers').split(',');
-  const records = cluster.nodes.flatMap(({ id }) => [
+  const gateway = gatewayOf(cluster, predastore('status', '--json'));
+  // A NATS client picks one of its servers at random. With only that of the gateway, every load uses the node
+  // of the HTTPS endpoint, so that two stores are compared with the same placement of their clients.
+  const servers = present(environment['NATS_URL'], 'the NATS servers').split(',');
+  const server = servers.find((url) => new URL(url).hostname === new URL(cluster.endpoint(gateway)).hostname);
+  const others = cluster.nodes.map(({ id }) => id).filter((id) => id !== gateway);
+  const records = [gateway, ...others].flatMap((id) => [
     cluster.files.recordFile(id),
     cluster.files.natsRecord(id),
   ]);
   for (const file of records) pids.push(present(await runningProcess(file), 'a server of the cluster').pid);
   return {
-    endpoint: new URL(cluster.endpoint(present(cluster.nodes[0], 'the first node').id)),
+    endpoint: new URL(cluster.endpoint(gateway)),
     pids: pids.map(String),
     ca: await readFile(cluster.certificates.caFile),
     identity: IDENTITY,
-    nats: { checkout, environment: { ...environment, NATS_URL: firstServer } },
+    nats: { checkout, environment: { ...environment, NATS_URL: present(server, 'its NATS server') } },
     isOwn: true,
   };
+}
+
+/**
+ * The node that gets the requests. It does not lead the metadata unless it is alone, because requests cost
+ * less there, and the election would decide a comparison.
+ */
+function gatewayOf({ nodes }: LocalCluster, statusJson: string): NodeId {
+  const status = JSON.parse(statusJson) as { nodes: { node: number; metadata_role: string }[] };
+  const leader = status.nodes.find((node) => node.metadata_role === 'leader');
+  const { node: leaderId } = present(leader, 'a leader of the metadata');
+  return present(nodes.find(({ id }) => id !== leaderId) ?? nodes[0], 'a node').id;
 }
