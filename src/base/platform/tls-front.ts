@@ -142,7 +142,7 @@ export class TlsFront {
   #socketOf(line: number, descriptor: number, peer: string): SecuredSocket {
     return new SecuredSocket(descriptor, peer, lagFree(this.#options.clock), {
       write: (head, body) => this.#core.frontWrite(this.#front, line, head, body),
-      whenWritten: (lender) => void this.#lenders.set(line, lender),
+      whenWritten: (lender) => this.#lenders.set(line, lender),
       divert: () => this.#core.frontDivert(this.#front, line),
       lend: (buffer, onReceived) => {
         const outcome = this.#core.frontLend(this.#front, line, buffer);

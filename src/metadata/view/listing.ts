@@ -241,7 +241,9 @@ class Cursor {
     if (this.#isEnded || (this.found !== undefined && this.found.rowKey >= startKey)) return;
     for (let passed = 0; this.#iterator !== undefined && passed <= PASSED_ROWS_MAX; passed += 1) {
       const next = this.#iterator.next();
-      if (next.done === true || next.value[0] >= startKey) return this.#moveTo(next);
+      if (next.done !== true && next.value[0] < startKey) continue;
+      this.#moveTo(next);
+      return;
     }
     this.close();
     if (start.compare(this.end) < 0)

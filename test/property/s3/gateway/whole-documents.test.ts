@@ -157,7 +157,7 @@ const XML = {
 };
 
 /** Passes a request through the routes of the gateway, without a socket. */
-function send(line, text, call, minioDialect, userAgent = 'test') {
+function send(line, text, call, { minioDialect, userAgent = 'test' }) {
   const [method, path] = line.split(' ');
   const bytes = Buffer.from(text);
   const digest = createHash('md5').update(bytes).digest('base64');
@@ -201,15 +201,15 @@ async function effectOf([line, , isSent], text, minioDialect = false) {
   if (isSent) {
     let sent;
     const record = async (_name, parameters) => ((sent = parameters), { result: {}, headers: {} });
-    await send(line, text, record, minioDialect);
+    await send(line, text, record, { minioDialect });
     return JSON.stringify(sent);
   }
   // Most documents are refused before they reach the store.
   let bench;
   const call = async (name, parameters) =>
     (bench ??= await benchFor(line, minioDialect)).ask(name, parameters);
-  await send(line, text, call, minioDialect);
-  const { xml, stream } = await send(line.replace('PUT', 'GET'), '', call, minioDialect);
+  await send(line, text, call, { minioDialect });
+  const { xml, stream } = await send(line.replace('PUT', 'GET'), '', call, { minioDialect });
   return String(xml ?? Buffer.from(await collect(stream.bytes, stream.lengthBytes)));
 }
 
@@ -284,7 +284,7 @@ describe('an empty version id', () => {
   test('counts as absent in a deletion by minio-js without the dialect', async () => {
     let sent;
     const record = async (_name, parameters) => ((sent = parameters), { result: {}, headers: {} });
-    await send('POST ?delete', deletion, record, false, 'MinIO (linux; x64) minio-js/8.0.7');
+    await send('POST ?delete', deletion, record, { userAgent: 'MinIO (linux; x64) minio-js/8.0.7' });
     expect(sent.Delete.Objects).toEqual([{ Key: 'dog' }, { Key: 'cat' }]);
   });
 
