@@ -21,7 +21,11 @@ export function withBothReadings(statement: Statement, variables: boolean): Stat
   const conditions = statement.conditions.map((condition): Condition => {
     const { operator, key, wanted } = condition;
     if (!HAS_WILDCARDS.test(operator) || !wanted.some((text) => text.includes('?'))) return condition;
-    const ofBytes = compileCondition({ operator, key, wanted: wanted.map(bytesOf) }, variables, () => true);
+    const ofBytes = compileCondition(
+      { operator, key, wanted: wanted.map(byteTextOf) },
+      variables,
+      () => true,
+    );
     const holds = (values: RequestValues): boolean => {
       const readings = [condition.holds(values), ofBytes.holds(byteValues(values))];
       return isDeny ? readings.includes(true) : !readings.includes(false);
@@ -32,26 +36,26 @@ export function withBothReadings(statement: Statement, variables: boolean): Stat
 }
 
 /** One character for each byte of the text in UTF-8. */
-function bytesOf(text: string): string {
+function byteTextOf(text: string): string {
   return Buffer.from(text).toString('latin1');
 }
 
 function byteValues(values: RequestValues): RequestValues {
   return (key) => {
     const value = values(key);
-    return typeof value === 'string' ? bytesOf(value) : value?.map(bytesOf);
+    return typeof value === 'string' ? byteTextOf(value) : value?.map(byteTextOf);
   };
 }
 
 function byteMatcher(text: string, variables: boolean): TextMatcher {
-  const pattern = new Pattern(bytesOf(text), { wildcards: true, variables });
+  const pattern = new Pattern(byteTextOf(text), { wildcards: true, variables });
   return {
     variables: pattern.variables,
-    matches: (subject, values) => pattern.matches(bytesOf(subject), byteValues(values)),
+    matches: (subject, values) => pattern.matches(byteTextOf(subject), byteValues(values)),
     isKnown: (values) => pattern.isKnown(values),
-    couldBegin: (beginning) => pattern.couldBegin(bytesOf(beginning)),
+    couldBegin: (beginning) => pattern.couldBegin(byteTextOf(beginning)),
     matchesAllBeginning: (beginning, values) =>
-      pattern.matchesAllBeginning(bytesOf(beginning), byteValues(values)),
+      pattern.matchesAllBeginning(byteTextOf(beginning), byteValues(values)),
   };
 }
 
