@@ -35,7 +35,10 @@ export function requireReadableBlobs(
   return areConfirmed(context, record).then((isConfirmed) => (isConfirmed ? undefined : search()));
 }
 
-/** Sends one question to each node, and resolves as soon as the answers suffice. */
+/**
+ * Sends one question to each node, and resolves as soon as the answers suffice. The probe would wait for a
+ * silent node, because it has to tell a lost shard from an unavailable one.
+ */
 function areConfirmed({ ring, shards }: ObjectContext, { blobs }: ObjectRecord): Promise<boolean> {
   const byNode = new Map<NodeId, { readonly key: ShardKey; readonly need: { shards: number } }[]>();
   const needs = blobs.map((blob) => {

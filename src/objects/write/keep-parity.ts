@@ -9,11 +9,10 @@
 //   3. The deletion of the shards that are not returned has been requested.
 
 import { assert, present } from '../../base/core/assert.ts';
-import { releaseBody } from '../../base/core/body.ts';
 import { isPredastoreError } from '../../base/core/errors.ts';
 import type { BlobContext } from '../object-context.ts';
-import { openRange } from '../read/open-range.ts';
 import { dropBlobs, missingShardsOf } from './after-write.ts';
+import { withBodyFromShards } from './body-from-shards.ts';
 import {
   canStoreAllShards,
   writeBlob,
@@ -33,7 +32,7 @@ export async function keepParity(
   const avoided = missing.map((index) => present(nodes[index], 'the node of a shard'));
   let second: WrittenBlob | undefined;
   try {
-    second = await storeAgain(context, { ...write, avoided, rechecksNodes: false }, makeRecord, first);
+    second = await writeElsewhere(context, { ...write, avoided, rechecksNodes: false }, makeRecord, first);
   } catch (error) {
     if (write.signal.aborted || !isPredastoreError(error)) {
       dropBlobs(context, [first.blob]);
@@ -50,20 +49,16 @@ export async function keepParity(
   return kept;
 }
 
-async function storeAgain(
+async function writeElsewhere(
   context: BlobContext,
   write: BlobWrite,
   makeRecord: RecordMaker,
   { blob, digests }: WrittenBlob,
 ): Promise<WrittenBlob | undefined> {
   if (!(await canStoreAllShards(context, write))) return undefined;
-  const opened = await openRange(context, [blob], { start: 0, end: blob.size });
-  if (opened.kind === 'gone') return undefined;
-  const stored = opened.read(write.cipher);
-  const { announced, skipsMd5 = false } = write.body;
-  const claims = write.body.claims();
-  const body = { lengthBytes: blob.size, bytes: stored.bytes, announced, skipsMd5, claims: () => claims };
-  const second = await writeBlob(context, { ...write, body }, makeRecord).finally(() => releaseBody(stored));
-  assert(second.digests.etag === digests.etag, 'a blob that is stored again has the same bytes');
-  return second;
+  return withBodyFromShards(context, write, [blob], async (body) => {
+    const second = await writeBlob(context, { ...write, body }, makeRecord);
+    assert(second.digests.etag === digests.etag, 'a blob that is stored again has the same bytes');
+    return second;
+  });
 }

@@ -14,6 +14,7 @@
 import { assert } from '../../base/core/assert.ts';
 import { ContentionError, PredastoreError } from '../../base/core/errors.ts';
 import { dropBlobs, journalMissing, missingShardsOf } from './after-write.ts';
+import { withBodyFromShards } from './body-from-shards.ts';
 import {
   tryCommit,
   checkPreconditions,
@@ -37,13 +38,12 @@ import {
   viewed,
 } from '../commit/next-version.ts';
 import { addressOf } from '../read/find-record.ts';
-import { openRange } from '../read/open-range.ts';
 import { retryWhileRaced } from '../commit/retry-commit.ts';
 import { isQuotaRefusal, withRoomForObject } from '../commit/within-quota.ts';
 import { withPendingWrite, type PendingWrite } from './pending-write.ts';
 import { checksumsOf, storeBody, type StoredBody } from './store-body.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
-import { releaseBody, type IncomingBody } from '../../base/core/body.ts';
+import type { IncomingBody } from '../../base/core/body.ts';
 import { isoTimeMs } from '../../base/core/time-text.ts';
 import type { Reservation } from '../../metadata/quota/quota-gate.ts';
 import type { ObjectContext } from '../object-context.ts';
@@ -260,22 +260,18 @@ async function commitStoredBody(
   return outcome;
 }
 
-/** The client cannot send the body a second time, so it is read from the shards of the last attempt. */
 async function storeAgain(
   context: ObjectContext,
   request: PutRequest,
   last: Attempt,
-  { blobs, size }: ObjectRecord,
+  { blobs }: ObjectRecord,
 ): Promise<PutOutcome> {
   if (last.number === ATTEMPTS_MAX) throw new ContentionError('the versioning of the bucket');
-  const opened = await openRange(context, blobs, { start: 0, end: size });
-  if (opened.kind === 'gone')
-    throw new PredastoreError('shards-unavailable', 'the shards of the upload are gone; write again');
-  const stored = opened.read(last.cipher);
-  const { announced, skipsMd5 = false } = last.body;
-  const claims = last.body.claims();
-  const body = { lengthBytes: size, bytes: stored.bytes, announced, skipsMd5, claims: () => claims };
-  const bucket = viewed(context, request.bucket) ?? request.bucket;
-  const next = { ...last, body, early: undefined, number: last.number + 1 };
-  return tryToWrite(context, { ...request, bucket }, next).finally(() => releaseBody(stored));
+  const outcome = await withBodyFromShards(context, last, blobs, (body) => {
+    const bucket = viewed(context, request.bucket) ?? request.bucket;
+    const next = { ...last, body, early: undefined, number: last.number + 1 };
+    return tryToWrite(context, { ...request, bucket }, next);
+  });
+  if (outcome !== undefined) return outcome;
+  throw new PredastoreError('shards-unavailable', 'the shards of the upload are gone; write again');
 }
