@@ -3,12 +3,14 @@
 //
 //   node dist/scripts/bench/s3-table.js [--turns 3] [--duration 2] [--warm-up 30] [--rows 'ROW;…']
 //     [--ca FILE] [--one-at-a-time] [--wait 'NAME=COMMAND']… [--nats NAME] [--no-versioning NAME] [--raw FILE]
-//     [--nodes 3] [--cpu-limit 1.1] NAME=ENDPOINT[,PID…]|NAME=CHECKOUT …
+//     [--nodes 3] [--slices 1] [--cpu-limit 1.1] NAME=ENDPOINT[,PID…]|NAME=CHECKOUT …
 //
 // For a built checkout, the script runs a cluster of --nodes nodes in TMPDIR, with TLS on NATS and
 // without scrubbing, and sends the requests to a node that does not lead the metadata. It deletes what each
 // round has stored there, and lets no reclaim overlap a later row.
 // --cpu-limit fails the run if a row costs the first store more than that multiple of the second's CPU time.
+// --slices divides each turn into that many measurements, which alternate between the stores. Use it to find
+// small differences: a shared machine can change its speed by a quarter between two turns of two seconds.
 // The first store is compared with the others. The pids are those of a store's server processes: the script
 // reads their CPU time and memory, and with --one-at-a-time it pauses them while it measures another store.
 // --wait gives a command that must succeed before each round of that store. Give Predastore
@@ -38,7 +40,7 @@ const MIB = 1024 * KIB;
  * example if the nodes collect garbage in it to return the memory of an earlier row. With fewer rounds, one
  * of the many rows would exceed a limit of 1.1 by chance in most runs.
  */
-const CONFIRMING_ROUNDS = 24;
+const CONFIRMING_ROUNDS = { whole: 24, sliced: 6 };
 
 const OVERWRITES: Work = { operation: 'put', sizeBytes: 4 * KIB, objects: 200 };
 const SMALL_PUTS: Work = { ...OVERWRITES, writesNewKeys: true };
@@ -123,6 +125,7 @@ const { values, positionals } = parseArgs({
     'warm-up': { type: 'string', default: '30' },
     wait: { type: 'string', multiple: true, default: [] },
     'one-at-a-time': { type: 'boolean', default: false },
+    slices: { type: 'string', default: '1' },
     nodes: { type: 'string', default: '3' },
     'cpu-limit': { type: 'string' },
     nats: { type: 'string' },
@@ -173,7 +176,10 @@ if (unknown !== undefined)
 const named = Object.entries(ROWS).filter(([name]) => wanted.includes(name));
 const needsGo = ([, { natsClient }]: Row): boolean => natsClient === 'go';
 const rows = named.some(needsGo) && !canBuildGoPrograms() ? named.filter((row) => !needsGo(row)) : named;
-const times = { durationMs: Number(values.duration) * 1000, warmUpMaxMs: Number(values['warm-up']) * 1000 };
+const times = {
+  durationMsOf: (work: Work): number => (Number(values.duration) * 1000) / slicesOf(work),
+  warmUpMaxMs: Number(values['warm-up']) * 1000,
+};
 const stores: MeasuredStore[] = [];
 const unused = values.wait.find((text) => !names.some((name) => text.startsWith(`${name}=`)));
 if (unused !== undefined) throw new Error(`--wait '${unused}' names no store. Write it as NAME=COMMAND.`);
@@ -204,8 +210,13 @@ function supports({ name, hasNats }: MeasuredStore, [, { natsClient, beside, isV
   return (!usesNats || hasNats) && (isVersioned !== true || name !== values['no-versioning']);
 }
 
-function leavesGarbage([, { operation, writesNewKeys }]: Row): boolean {
+function leavesGarbage({ operation, writesNewKeys }: Work): boolean {
   return operation === 'delete' || (operation === 'put' && writesNewKeys !== true);
+}
+
+/** The reclaim of a slice's garbage would overlap the next ones. */
+function slicesOf(work: Work): number {
+  return leavesGarbage(work) || work.isSingleRequest === true ? 1 : Number(values.slices);
 }
 
 /**
@@ -218,39 +229,40 @@ async function measureInTurns(
   chosen: readonly Row[],
 ): Promise<void> {
   const remaining = new Set(group);
-  const forEachStore = async (step: (store: MeasuredStore) => Promise<void>): Promise<void> => {
-    for (const store of remaining)
-      await step(store).catch((error: unknown) => {
-        console.error(`Round ${round + 1} of ${store.name} is incomplete: ${String(error)}`);
-        remaining.delete(store);
-        exitCode = 1;
-      });
-  };
-  await forEachStore((store) =>
+  const attempt = (store: MeasuredStore, step: Promise<unknown>): Promise<unknown> =>
+    step.catch((error: unknown) => {
+      console.error(`Round ${round + 1} of ${store.name} is incomplete: ${String(error)}`);
+      remaining.delete(store);
+      exitCode = 1;
+    });
+  const atOnce = (step: (store: MeasuredStore) => Promise<void>): Promise<unknown> =>
+    Promise.all([...remaining].map((store) => attempt(store, step(store))));
+  // A store that was prepared first would be idle for minutes, and lose its pages in the page cache.
+  await atOnce((store) =>
     store.prepareRound(
       round,
       chosen.filter((row) => supports(store, row)),
     ),
   );
   for (const row of chosen) {
-    await forEachStore(async (store) => {
-      if (!supports(store, row)) return;
-      const measurement = await store.measureRow(round, row);
-      measurements.push(measurement);
-      if (values.raw !== undefined) appendFileSync(values.raw, `${JSON.stringify(measurement)}\n`);
-    });
-    if (!leavesGarbage(row) && row !== chosen.at(-1)) continue;
-    // The stores wait for their reclaim grace at the same time.
-    const cleaning = new Map([...remaining].map((store) => [store, store.cleanUp()]));
-    await Promise.allSettled(cleaning.values());
-    await forEachStore(async (store) => cleaning.get(store));
+    const slices = slicesOf(row[1]);
+    for (let turn = round * slices; turn < (round + 1) * slices; turn += 1) {
+      const able = [...remaining].filter((store) => supports(store, row));
+      // A store's background work slows the next turn, so no store is always the first.
+      for (const store of turn % 2 === 0 ? able : able.toReversed())
+        await attempt(store, store.measureRow(turn, row).then(record));
+    }
+    if (leavesGarbage(row[1]) || row === chosen.at(-1)) await atOnce((store) => store.cleanUp());
   }
 }
 
+function record(measurement: Measurement): void {
+  measurements.push(measurement);
+  if (values.raw !== undefined) appendFileSync(values.raw, `${JSON.stringify(measurement)}\n`);
+}
+
 async function measureRound(round: number, chosen: readonly Row[]): Promise<void> {
-  // A store's background work slows the next turn, so no store is always the first.
-  if (!values['one-at-a-time'])
-    return measureInTurns(round % 2 === 0 ? stores : stores.toReversed(), round, chosen);
+  if (!values['one-at-a-time']) return measureInTurns(stores, round, chosen);
   for (const store of stores) {
     for (const other of stores) other.signal(other === store ? 'SIGCONT' : 'SIGSTOP');
     await measureInTurns([store], round, chosen);
@@ -260,6 +272,8 @@ async function measureRound(round: number, chosen: readonly Row[]): Promise<void
 const turns = Number(values.turns);
 for (let round = 0; round < turns; round += 1) await measureRound(round, rows);
 const suspects = costlyRows();
-if (suspects.length > 0)
-  for (let round = turns; round < turns + CONFIRMING_ROUNDS; round += 1) await measureRound(round, suspects);
+for (let more = 0; more < CONFIRMING_ROUNDS.whole; more += 1) {
+  const open = suspects.filter(([, work]) => more < CONFIRMING_ROUNDS.sliced || slicesOf(work) === 1);
+  if (open.length > 0) await measureRound(turns + more, open);
+}
 finish(costlyRows().length > 0 ? 1 : exitCode);

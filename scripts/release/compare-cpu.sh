@@ -19,4 +19,4 @@ for checkout in . "$previous"; do
   # `make build` would leave the native core to a build in the background.
   (cd "$checkout" && node dist/scripts/build/build-native.js --required && make --silent build) >&2
 done
-exec node dist/scripts/bench/s3-table.js --cpu-limit 1.1 "$@" this=. "previous=$previous"
+exec node dist/scripts/bench/s3-table.js --slices 8 --cpu-limit 1.1 "$@" this=. "previous=$previous"

@@ -41,6 +41,7 @@ export type Row = readonly [name: string, work: Work];
 export interface Measurement {
   readonly store: string;
   readonly row: string;
+  /** Measurements with the same number were adjacent. Each slice of a turn has its own. */
   readonly round: number;
   readonly perSecond: number;
   readonly p50Ms: number;
@@ -68,7 +69,7 @@ export interface Measurement {
 }
 
 interface MeasuringOptions {
-  readonly durationMs: number;
+  readonly durationMsOf: (work: Work) => number;
   /** The longest time for which one load warms Predastore up before the first round. */
   readonly warmUpMaxMs: number;
   /** A shell command that succeeds once the store has finished the work that a pause has caused. */
@@ -262,7 +263,7 @@ export class MeasuredStore {
       identity,
       bucket: work.isVersioned === true ? `${bucket}-versioned` : bucket,
       natsRoute: work.natsClient && this.#routes.get(work.natsClient),
-      durationMs: this.#options.durationMs,
+      durationMs: this.#options.durationMsOf(work),
     };
   }
 
