@@ -23,8 +23,8 @@ const MIB = 1024 * 1024;
 const RAMP_MS = 200;
 /** The data set of a cycle is this many times as large as the store's read cache. */
 const CYCLE_CACHE_FACTOR = 1.25;
-/** A load that has not ended this long after its time has hung. */
-const OVERTIME_MS = 30_000;
+/** A load that has not ended this long after its time has hung. Deletions first store thousands of objects. */
+const OVERTIME_MS = 120_000;
 const SETTLE_MAX_MS = 40_000;
 const RECLAIM_MAX_MS = 180_000;
 const QUIET_MS = 400;
