@@ -246,11 +246,11 @@ async function measureInTurns(
   );
   for (const row of chosen) {
     const slices = slicesOf(row[1]);
-    for (let turn = round * slices; turn < (round + 1) * slices; turn += 1) {
+    for (let slice = 0; slice < slices; slice += 1) {
       const able = [...remaining].filter((store) => supports(store, row));
-      // A store's background work slows the next turn, so no store is always the first.
-      for (const store of turn % 2 === 0 ? able : able.toReversed())
-        await attempt(store, store.measureRow(turn, row).then(record));
+      // Background work slows the next turn, above all the first of a row, so no store is always the first.
+      for (const store of (round + slice) % 2 === 0 ? able : able.toReversed())
+        await attempt(store, store.measureRow(round * slices + slice, row).then(record));
     }
     if (leavesGarbage(row[1]) || row === chosen.at(-1)) await atOnce((store) => store.cleanUp());
   }
