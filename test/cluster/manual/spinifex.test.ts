@@ -105,7 +105,7 @@ function testOperation() {
     await run(OPERATION, '');
     await run(OPERATION, 'Settings');
 
-    expect(await acceptsConnections(HOST_ADDRESS, 8081)).toBe(true);
+    expect(await acceptsConnections('127.0.0.1', 8081)).toBe(true);
   });
 
   test('the variables in the drop-in take effect', async () => {
