@@ -136,7 +136,7 @@ describe('on machines of init and join', () => {
       await followRemedy(first, 'status', '"predastore rs" shows the progress', async (progress) => {
         expect(await progress.run('predastore rs')).toMatch(/paused.* left/);
         await followRemedy(first, 'status', 'whether they are being re-encoded', async (older) => {
-          const [, shown = ''] = /New objects use RS (\S+)/.exec(await older.run('predastore rs')) ?? [];
+          const [, shown = ''] = /New objects use RS (\d+\+\d+)/.exec(await older.run('predastore rs')) ?? [];
           await older.run('predastore rs set', { values: { 'K+M': shown } });
         });
       });
@@ -314,7 +314,7 @@ test('an upgrade that is not finalized', async () => {
         expect.objectContaining({ message: 'Upgrade: not finalized.' }),
       );
       expect(await run('predastore upgrade status')).toContain('predastore upgrade finalize');
-      await run('predastore upgrade finalize');
+      await machine.json('upgrade', 'finalize');
     });
   } finally {
     await machines.close();
