@@ -473,8 +473,14 @@ describe('the end of a login', () => {
   test('the server itself ends a session at its expiry', async () => {
     const connection = await plain(await sessionOf(alice, ALICE, 5));
     const errors = [];
-    for await (const status of connection.status())
-      if (status.type === 'error') errors.push(status.error.message);
+    // The node's own check of its logins could come first, and disconnects without a message.
+    freezeProcess(await cluster.pidOf(2));
+    try {
+      for await (const status of connection.status())
+        if (status.type === 'error') errors.push(status.error.message);
+    } finally {
+      await cluster.resume(2);
+    }
     expect(`${errors.join()} ${await connection.closed()}`).toMatch(/authentication expired/i);
   });
 
