@@ -1,7 +1,7 @@
 // Reads an upload back from its durable shards, because the client cannot send the body a second time.
 //
-// The new body has no admission of its own. It uses the memory that the first write has reserved until the end
-// of the request.
+// The new body has no admission of its own. It uses the memory that the first write has reserved until the
+// end of the request.
 
 import { releaseBody, type IncomingBody } from '../../base/core/body.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
