@@ -106,7 +106,7 @@ export const copyObject = operation('CopyObject', {
   kind: 'create',
   needsAccount: 'Anonymous users cannot copy objects. Please authenticate.',
   about: 'Creates a copy of an object.',
-  support: { partly: 'keeps ETag and parts; moves no data within a storage class' },
+  support: { partly: 'keeps ETag and parts; writes no data within a storage class' },
   http: 'PUT+copy object',
   action: 's3:PutObject',
   replyHeaders: ['X-Spx-Degraded-Write', OBJECT_SIZE_HEADER],

@@ -1,11 +1,11 @@
 // Keeps a commit from naming the blobs of another record if they cannot be read.
 //
-// A copy, a rename, an append, a completed upload, a restore and a fork read none of the bytes that they take
+// A copy, a rename, an append, a completed upload, a restore and a fork need none of the bytes that they take
 // over. Without this check they would report success for a lost object, and replace a readable one with it.
 //
 // Invariants:
 //   1. A commit that may replace or hide other bytes waits until nodes confirm enough shards of every blob.
-//      One silent node does not delay that. No byte is read, so undetected corruption passes.
+//      One silent node does not delay that. No byte is read here, so undetected corruption passes.
 //   2. Any other commit asks only if a blob has more doubtful shards than parity shards, so in a cluster
 //      without losses it sends no message and awaits nothing.
 

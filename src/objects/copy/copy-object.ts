@@ -1,12 +1,14 @@
 // Implements CopyObject. Unless encryption or a stronger storage class requires `copyThrough`, the copy is by
 // reference: the new record names the blobs of the source, and no data moves. If its class has another
-// layout, the re-encoder then gives it blobs of its own.
+// layout, the re-encoder then gives it blobs of its own. Only reading shows that shards are corrupt, so a copy
+// that destroys other bytes first reads its whole source.
 //
 // The commit has the condition that the source is unchanged, so its blobs cannot have been reclaimed or
 // moved. A copy onto itself commits only over the object that it read (commit/rewrite-source.ts), whether or
 // not it moves data. If another request has changed the object, the copy starts again.
 
 import { assert } from '../../base/core/assert.ts';
+import { NULL_VERSION } from '../../base/core/ids.ts';
 import { createDigest } from '../../base/platform/digests.ts';
 import { journalMissing, missingShardsOf } from '../write/after-write.ts';
 import {
@@ -15,7 +17,7 @@ import {
   checkPreconditionsOn,
   type CommitDecision,
 } from '../commit/commit-object.ts';
-import { addressOf, type FoundRecord } from '../read/find-record.ts';
+import { addressOf, isLive, type FoundRecord } from '../read/find-record.ts';
 import { versioningOf } from '../commit/next-version.ts';
 import { retryWhileRaced } from '../commit/retry-commit.ts';
 import { isOntoItself, requiredFingerprint } from '../commit/rewrite-source.ts';
@@ -52,6 +54,8 @@ export async function copyObject(
 ): Promise<CopyOutcome> {
   if (isPointless(context, request)) return { kind: 'pointless' };
   let computed: ComputedChecksums | undefined;
+  // One read is enough, because a source that changes after it was just written.
+  let hasRead = false;
   return retryWhileRaced<CopyOutcome>(context, request.conditions, async () => {
     const source = await findSource(context, request.source);
     if ('kind' in source) return source;
@@ -63,8 +67,15 @@ export async function copyObject(
     if (lacks(source.record, checksum) && !belongsTo(computed, source.record)) {
       const result = await computeChecksum(context, request.source, checksum, signal);
       if ('kind' in result) return result;
-      computed = result;
+      [computed, hasRead] = [result, true];
       return { kind: 'raced' };
+    }
+    if (!hasRead && destroysOtherBytes(context, request, source.record)) {
+      const decision = await checkTarget(context, request, source);
+      if (decision.kind === 'refused') return { kind: decision.verdict };
+      const read = await readSource(context, request.source, signal);
+      if (read.kind !== 'read') return read;
+      hasRead = true;
     }
     const waiting = isOntoItself(request, request.source)
       ? undefined
@@ -86,6 +97,18 @@ function needsMoreParity({ rules }: ObjectContext, request: CopyRequest, source:
   if (isOntoItself(request, request.source)) return false;
   const { name, m } = wantedLayout(rules, request.properties?.storageClass);
   return name !== wantedLayout(rules, source.storageClass).name && source.blobs.some((blob) => blob.m < m);
+}
+
+/**
+ * Unless versioning is enabled, the copy takes the place of the target's null version, be it current or
+ * archived. The lookup of the source has brought the view up to date.
+ */
+function destroysOtherBytes(context: ObjectContext, request: CopyRequest, source: ObjectRecord): boolean {
+  if (versioningOf(context, request.bucket) === 'Enabled') return false;
+  const replaced = [undefined, NULL_VERSION]
+    .map((archivedAs) => context.metadata.objects.peek(addressOf(request), archivedAs)?.record)
+    .find((record) => record !== undefined && versionName(record) === NULL_VERSION);
+  return replaced !== undefined && isLive(replaced) && writesOf(replaced) !== writesOf(source);
 }
 
 async function tryToCopy(
@@ -183,21 +206,33 @@ export function writesOf(record: ObjectRecord): string {
   return record.blobs.map(originOf).join();
 }
 
-/** Reads the whole source. This may take long, so the caller reads the record again afterwards. */
+/** Reads the whole source, and rejects if that is impossible. The source may change meanwhile. */
+async function readSource(
+  context: ObjectContext,
+  source: CopySource,
+  signal: AbortSignal,
+  onChunk?: (chunk: Uint8Array) => void,
+): Promise<{ readonly kind: 'read'; readonly record: ObjectRecord } | SourceRefusal> {
+  const opened = await openSource<never>(context, source, () => undefined);
+  if (opened.kind !== 'open') return opened;
+  for await (const chunk of opened.body.bytes) {
+    signal.throwIfAborted();
+    onChunk?.(chunk);
+  }
+  return { kind: 'read', record: opened.record };
+}
+
+/** This may take long, so the caller reads the record again afterwards. */
 async function computeChecksum(
   context: ObjectContext,
   source: CopySource,
   algorithm: DigestAlgorithm,
   signal: AbortSignal,
 ): Promise<ComputedChecksums | SourceRefusal> {
-  const opened = await openSource<never>(context, source, () => undefined);
-  if (opened.kind !== 'open') return opened;
   const digest = await createDigest(algorithm);
-  for await (const chunk of opened.body.bytes) {
-    signal.throwIfAborted();
-    digest.update(chunk);
-  }
-  const { record } = opened;
+  const read = await readSource(context, source, signal, (chunk) => digest.update(chunk));
+  if (read.kind !== 'read') return read;
+  const { record } = read;
   const checksums = { [algorithm]: digest.finish().toString('base64') };
   return { etag: record.etag, blobs: writesOf(record), checksums };
 }

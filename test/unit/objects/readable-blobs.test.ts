@@ -103,6 +103,37 @@ test('a copy starts again if its source is replaced and reclaimed while the node
   expect(await write()).toMatchObject({ kind: 'copied', record: { size: 3 } });
 });
 
+describe('a copy of a source whose shards exist, but cannot be read to their end', () => {
+  const copyTo = (key, more = {}) =>
+    bench.multipart.copy(request(key, { source: request('source'), ...more }), bench.signal);
+  const bucketWith = (versioning) => Object.assign(bench.bucket, { versioning });
+
+  beforeEach(() => [2, 3].forEach((id) => bench.shards.fault(id, { breaksAfterBytes: 50_000 })));
+
+  test.each([undefined, 'Suspended'])('replaces nothing with the versioning %s', async (versioning) => {
+    const before = bench.record('target');
+    await expect(copyTo('target', { bucket: bucketWith(versioning) })).rejects.toMatchObject({
+      code: 'shards-unavailable',
+    });
+    expect(bench.record('target')).toBe(before);
+    expect(bench.shards.openDownloads).toBe(0);
+  });
+
+  test.each([
+    ['to a new key', () => copyTo('new'), 'copied'],
+    ['onto itself', () => copyTo('source', { tags: { a: 'b' } }), 'copied'],
+    ['as a new version', () => copyTo('target', { bucket: bucketWith('Enabled') }), 'copied'],
+    [
+      'with a failed condition',
+      () => copyTo('target', { conditions: { ifNoneMatch: '*' } }),
+      'precondition-failed',
+    ],
+  ])('reads nothing %s', async (_how, copy, kind) => {
+    expect(await copy()).toMatchObject({ kind });
+    expect(bench.shards.reads).toEqual([]);
+  });
+});
+
 test('an append asks no node', async () => {
   const asked = jest.spyOn(bench.shards, 'stat');
   await (await WRITES['an append']()).write();
