@@ -139,6 +139,8 @@ const { values, positionals } = parseArgs({
 const names = positionals.map((text) => text.replace(/=.*/, ''));
 for (const name of [values.nats, values['no-versioning']])
   if (name !== undefined && !names.includes(name)) throw new Error(`There is no store "${name}".`);
+for (const option of ['turns', 'slices', 'nodes'] as const)
+  if (!/^[1-9]\d*$/.test(values[option])) throw new Error(`--${option} needs a positive whole number.`);
 const cpuLimit = Number(values['cpu-limit'] ?? Infinity);
 if (values['cpu-limit'] !== undefined && (Number.isNaN(cpuLimit) || positionals.length < 2))
   throw new Error('--cpu-limit needs a number and two stores.');

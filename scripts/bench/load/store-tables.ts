@@ -62,10 +62,11 @@ const TABLES: Readonly<Record<string, Cell>> = {
   },
   'CPU of the client, ms': (own, first) =>
     `${usual(own, 'clientMs').toFixed(2)}${ratio(own, first, 'clientMs')}`,
-  'rate of each round; cache hits': (own) => {
+  'lowest and highest rate; cache hits': (own) => {
     const hitRate = usual(own, 'hitRate');
     const hits = Number.isNaN(hitRate) ? '' : `; ${Math.round(100 * hitRate)} %`;
-    return `${own.map(({ perSecond }) => Math.round(perSecond)).join(', ')}${hits}`;
+    const rates = own.map(({ perSecond }) => Math.round(perSecond));
+    return `${Math.min(...rates)} to ${Math.max(...rates)}${hits}`;
   },
 };
 
