@@ -88,11 +88,12 @@ export function tablesOf(measurements: readonly Measurement[], rows: readonly Ro
     });
     return head(title) + lines.join('');
   });
-  const last = stores.flatMap((store) => measurements.findLast((one) => one.store === store) ?? []);
+  // A single sample depends on whether the nodes have just collected their garbage.
+  const ofStores = stores.map((store) => measurements.filter((one) => one.store === store));
   const memory = [
-    line(['resident', ...last.map(({ residentMib }) => residentMib.toFixed(0))]),
-    line(['without mapped files', ...last.map(({ anonymousMib }) => anonymousMib.toFixed(0))]),
+    line(['resident', ...ofStores.map((own) => usual(own, 'residentMib').toFixed(0))]),
+    line(['without mapped files', ...ofStores.map((own) => usual(own, 'anonymousMib').toFixed(0))]),
   ];
   const legend = `16 connections, or one ("alone"). Brackets give the figure of ${stores[0] ?? ''} divided by the column's.\n`;
-  return [legend, ...tables, head('memory after the run, MiB') + memory.join('')].join('\n');
+  return [legend, ...tables, head('memory after a row, MiB') + memory.join('')].join('\n');
 }
