@@ -3,6 +3,8 @@
 import { randomBytes } from 'node:crypto';
 import { beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { bodyOf, collect } from '../../../src/base/core/body.ts';
+import { PredastoreError } from '../../../src/base/core/errors.ts';
+import { copyBytes, uploadBytes } from '../../../src/objects/transfer-memory.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { ringWith, rulesWith } from '../../support/placement.ts';
 
@@ -70,6 +72,34 @@ test.each(SIZES.slice(1))('%i bytes stay a degraded write if the second attempt 
   expect(bench.shards.openDownloads).toBe(0);
   const { body } = await bench.objects.get(request(), bench.signal);
   expect(Buffer.from(await collect(body.bytes, size)).equals(bytes)).toBe(true);
+});
+
+describe('the second attempt', () => {
+  const SIZE = 3_000_000;
+  let reserveUpload;
+
+  function put() {
+    bench.shards.fault(3, { refuses: true });
+    const admission = { reserveUpload, beforeMoving: () => undefined };
+    return bench.put('k', { ...bodyOf(randomBytes(SIZE)), admission });
+  }
+
+  beforeEach(() => {
+    reserveUpload = jest.fn(async (bytes) => ({ bytes, shrink: () => {}, release: () => {} }));
+  });
+
+  test('reserves the memory for reading and writing', async () => {
+    expect(await put()).toMatchObject({ missingShards: 0 });
+    expect(reserveUpload.mock.calls.map(([bytes]) => bytes)).toEqual([uploadBytes(SIZE), copyBytes(SIZE)]);
+  });
+
+  test('reads nothing if the node has no memory for it', async () => {
+    reserveUpload
+      .mockImplementationOnce(reserveUpload.getMockImplementation())
+      .mockRejectedValueOnce(new PredastoreError('overloaded', 'no memory'));
+    expect(await put()).toMatchObject({ kind: 'stored', missingShards: 1 });
+    expect(bench.shards.reads).toEqual([]);
+  });
 });
 
 test('a client that leaves during the second attempt leaves no shards', async () => {
