@@ -262,7 +262,7 @@ export interface MultipartStore {
   /** Parts with a number above `after`, at most `limit`. */
   listParts(request: UploadLocator, after: number, limit: number): Promise<ListPartsOutcome>;
   listUploads(request: ListRequest<UploadQuery>): Promise<ListOutcome<UploadPage>>;
-  /** Whole-object copy by reference: the new record names the same blobs, no byte is moved. */
+  /** Whole-object copy by reference: the new record names the same blobs, and no byte is written. */
   copy(request: CopyRequest, signal: AbortSignal): Promise<CopyOutcome>;
   /** Re-encrypts a version in place under another KMS key. Data that had no such key is rewritten. */
   reencrypt(request: ReencryptRequest, signal: AbortSignal): Promise<ReencryptOutcome>;

@@ -8,6 +8,7 @@
 // not it moves data. If another request has changed the object, the copy starts again.
 
 import { assert } from '../../base/core/assert.ts';
+import { errorCodeOf, UnreadableError } from '../../base/core/errors.ts';
 import { NULL_VERSION } from '../../base/core/ids.ts';
 import { createDigest } from '../../base/platform/digests.ts';
 import { journalMissing, missingShardsOf } from '../write/after-write.ts';
@@ -19,6 +20,7 @@ import {
 } from '../commit/commit-object.ts';
 import { addressOf, isLive, type FoundRecord } from '../read/find-record.ts';
 import { versioningOf } from '../commit/next-version.ts';
+import { requireReadableBlobs } from '../commit/readable-blobs.ts';
 import { retryWhileRaced } from '../commit/retry-commit.ts';
 import { isOntoItself, requiredFingerprint } from '../commit/rewrite-source.ts';
 import { findSource, openSource, waitForLeases } from '../read/read-source.ts';
@@ -45,6 +47,11 @@ interface ComputedChecksums {
   readonly checksums: Checksums;
 }
 
+interface SourceRead {
+  readonly kind: 'read';
+  readonly record: ObjectRecord;
+}
+
 type Attempt = CopyOutcome | { readonly kind: 'raced' };
 
 export async function copyObject(
@@ -54,8 +61,8 @@ export async function copyObject(
 ): Promise<CopyOutcome> {
   if (isPointless(context, request)) return { kind: 'pointless' };
   let computed: ComputedChecksums | undefined;
-  // One read is enough, because a source that changes after it was just written.
-  let hasRead = false;
+  /** The body that this request has read whole, as `writesOf` names it. */
+  let verified: string | undefined;
   return retryWhileRaced<CopyOutcome>(context, request.conditions, async () => {
     const source = await findSource(context, request.source);
     if ('kind' in source) return source;
@@ -67,15 +74,16 @@ export async function copyObject(
     if (lacks(source.record, checksum) && !belongsTo(computed, source.record)) {
       const result = await computeChecksum(context, request.source, checksum, signal);
       if ('kind' in result) return result;
-      [computed, hasRead] = [result, true];
+      computed = result;
+      verified = result.blobs;
       return { kind: 'raced' };
     }
-    if (!hasRead && destroysOtherBytes(context, request, source.record)) {
-      const decision = await checkTarget(context, request, source);
-      if (decision.kind === 'refused') return { kind: decision.verdict };
-      const read = await readSource(context, request.source, signal);
+    if (destroysOtherBytes(context, request, source.record) && verified !== writesOf(source.record)) {
+      // A source that changes during every read could never be copied by reference.
+      if (verified !== undefined) return copyThrough(context, request, signal, { keepsEtag: true });
+      const read = await verifySource(context, request, source, signal);
       if (read.kind !== 'read') return read;
-      hasRead = true;
+      verified = writesOf(read.record);
     }
     const waiting = isOntoItself(request, request.source)
       ? undefined
@@ -109,6 +117,26 @@ function destroysOtherBytes(context: ObjectContext, request: CopyRequest, source
     .map((archivedAs) => context.metadata.objects.peek(addressOf(request), archivedAs)?.record)
     .find((record) => record !== undefined && versionName(record) === NULL_VERSION);
   return replaced !== undefined && isLive(replaced) && writesOf(replaced) !== writesOf(source);
+}
+
+/** Reads the source unless the copy is refused anyway. Rejects with an `UnreadableError` if it cannot. */
+async function verifySource(
+  context: ObjectContext,
+  request: CopyRequest,
+  source: FoundRecord,
+  signal: AbortSignal,
+): Promise<SourceRead | Attempt> {
+  const decision = await checkTarget(context, request, source);
+  if (decision.kind === 'refused') return { kind: decision.verdict };
+  try {
+    return await readSource(context, request.source, signal);
+  } catch (error) {
+    if (errorCodeOf(error) !== 'shards-unavailable') throw error;
+    if (!isUnchanged(context, request, source)) return { kind: 'raced' };
+    // A read cannot tell a lost object from an unavailable one.
+    await requireReadableBlobs(context, source.record, { mayReplace: true });
+    throw new UnreadableError('unavailable');
+  }
 }
 
 async function tryToCopy(
@@ -212,7 +240,7 @@ async function readSource(
   source: CopySource,
   signal: AbortSignal,
   onChunk?: (chunk: Uint8Array) => void,
-): Promise<{ readonly kind: 'read'; readonly record: ObjectRecord } | SourceRefusal> {
+): Promise<SourceRead | SourceRefusal> {
   const opened = await openSource<never>(context, source, () => undefined);
   if (opened.kind !== 'open') return opened;
   for await (const chunk of opened.body.bytes) {

@@ -80,7 +80,7 @@ describe.each(['a copy', 'a completed upload'])('%s', (name) => {
   test('replaces nothing with shards whose loss no node has noticed', async () => {
     const [{ source, write }, before] = [await WRITES[name](), bench.record('target')];
     losses.lose(source, 2, { isNoticed: false });
-    await expect(write()).rejects.toMatchObject({ code: 'shards-unavailable' });
+    await expect(write()).rejects.toMatchObject({ code: 'shards-unavailable', state: 'lost' });
     expect(bench.record('target')).toBe(before);
   });
 
@@ -113,7 +113,7 @@ describe('a copy of a source whose shards exist, but cannot be read to their end
   test.each([undefined, 'Suspended'])('replaces nothing with the versioning %s', async (versioning) => {
     const before = bench.record('target');
     await expect(copyTo('target', { bucket: bucketWith(versioning) })).rejects.toMatchObject({
-      code: 'shards-unavailable',
+      state: 'unavailable',
     });
     expect(bench.record('target')).toBe(before);
     expect(bench.shards.openDownloads).toBe(0);
@@ -132,6 +132,22 @@ describe('a copy of a source whose shards exist, but cannot be read to their end
     expect(await copy()).toMatchObject({ kind });
     expect(bench.shards.reads).toEqual([]);
   });
+});
+
+test('a copy replaces nothing with an unreadable source that has appeared during its read', async () => {
+  const [{ write }, before] = [await WRITES['a copy'](), bench.record('target')];
+  const stat = bench.shards.stat.bind(bench.shards);
+  let replacing;
+  const replace = async () => {
+    await bench.put('source', `${TEXT}y`);
+    for (const id of [2, 3]) bench.shards.fault(id, { breaksAfterBytes: 50_000 });
+  };
+  jest.spyOn(bench.shards, 'stat').mockImplementation(async (...call) => {
+    await (replacing ??= replace());
+    return stat(...call);
+  });
+  await expect(write()).rejects.toMatchObject({ code: 'shards-unavailable' });
+  expect(bench.record('target')).toBe(before);
 });
 
 test('an append asks no node', async () => {
