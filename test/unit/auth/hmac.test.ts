@@ -6,10 +6,14 @@ import { isHmacOf } from '../../../src/auth/hmac.ts';
 import fc from '../../support/fast-check.ts';
 
 const keys = fc.uint8Array({ minLength: 1, maxLength: 64 });
-const texts = fc.string({ unit: 'binary' });
+// The long ones are around the size of the reused buffer.
+const texts = fc.oneof(
+  fc.string({ unit: 'binary' }),
+  fc.integer({ min: 650, max: 700 }).map((length) => '€'.repeat(length)),
+);
 const hmacOf = (key, text) => createHmac('sha256', key).update(text).digest('hex');
 
-test('accepts the signature of a text, and not that of another text or key', () => {
+test('accepts the signature of a text, and not that of the call before', () => {
   fc.assert(
     fc.property(keys, texts, (key, text) => {
       const signature = hmacOf(key, text);
