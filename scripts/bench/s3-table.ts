@@ -216,9 +216,13 @@ function leavesGarbage({ operation, writesNewKeys }: Work): boolean {
   return operation === 'delete' || (operation === 'put' && writesNewKeys !== true);
 }
 
-/** The reclaim of a slice's garbage would overlap the next ones. */
+/**
+ * The reclaim of a slice's garbage would overlap the next ones, and a large request of a background load can
+ * take longer than a slice.
+ */
 function slicesOf(work: Work): number {
-  return leavesGarbage(work) || work.isSingleRequest === true ? 1 : Number(values.slices);
+  const isWhole = leavesGarbage(work) || work.isSingleRequest === true || work.beside !== undefined;
+  return isWhole ? 1 : Number(values.slices);
 }
 
 /**
