@@ -1,7 +1,7 @@
 // Implements CopyObject. Unless encryption or a stronger storage class requires `copyThrough`, the copy is by
 // reference: the new record names the blobs of the source, and no data moves. If its class has another
-// layout, the re-encoder then gives it blobs of its own. Only reading shows that shards are corrupt, so a copy
-// that destroys other bytes first reads its whole source.
+// layout, the re-encoder then gives it blobs of its own. Only reading shows that shards are corrupt, so a
+// copy that destroys other bytes first reads its whole source.
 //
 // The commit has the condition that the source is unchanged, so its blobs cannot have been reclaimed or
 // moved. A copy onto itself commits only over the object that it read (commit/rewrite-source.ts), whether or
@@ -85,14 +85,8 @@ export async function copyObject(
       if (read.kind !== 'read') return read;
       verified = writesOf(read.record);
     }
-    const waiting = isOntoItself(request, request.source)
-      ? undefined
-      : waitForLeases(context, request.source);
-    if (waiting !== undefined) {
-      await waiting;
-      // A source that changes during every wait could never be copied by reference.
-      if (!isUnchanged(context, request, source)) return copyThrough(context, request, signal);
-    }
+    // A source that changes during every wait could never be copied by reference.
+    if (await changesWhileLeasesEnd(context, request, source)) return copyThrough(context, request, signal);
     return tryToCopy(context, request, source, computed);
   });
 }
@@ -137,6 +131,18 @@ async function verifySource(
     await requireReadableBlobs(context, source.record, { mayReplace: true });
     throw new UnreadableError('unavailable');
   }
+}
+
+/** Waits until no node can serve an older source under a read lease. */
+async function changesWhileLeasesEnd(
+  context: ObjectContext,
+  request: CopyRequest,
+  source: FoundRecord,
+): Promise<boolean> {
+  const waiting = isOntoItself(request, request.source) ? undefined : waitForLeases(context, request.source);
+  if (waiting === undefined) return false;
+  await waiting;
+  return !isUnchanged(context, request, source);
 }
 
 async function tryToCopy(
