@@ -1,4 +1,5 @@
-// Moves the record of an object to another key of its bucket. No data moves.
+// Moves the record of an object to another key of its bucket. No data moves, but a rename that replaces an
+// object first reads its source (objects/commit/replacement-check.ts).
 //
 // Invariants:
 //   1. The commit expects the source record that was authorized and checked against the preconditions. Its
@@ -17,8 +18,10 @@ import { versioningOf } from '../../objects/commit/next-version.ts';
 import { countsRemovedNode, withoutRemovedNodes } from '../../objects/commit/removed-nodes.ts';
 import { retryWhileRaced } from '../../objects/commit/retry-commit.ts';
 import { requireReadableBlobs } from '../../objects/commit/readable-blobs.ts';
+import { ReplacementCheck } from '../../objects/commit/replacement-check.ts';
 import { commitMoveWithinQuota } from '../../objects/commit/within-quota.ts';
 import { evaluateReadConditions, unconditional } from '../../objects/conditions.ts';
+import type { SourceReader } from '../../objects/multipart-store.ts';
 import type { ObjectContext } from '../../objects/object-context.ts';
 import type { Conditions, ObjectLocator } from '../../objects/object-store.ts';
 import { addressOf } from '../../objects/read/find-record.ts';
@@ -35,6 +38,7 @@ export interface RenameRequest extends ObjectLocator {
   readonly mayKnowOf: (key: string) => Promise<boolean>;
   /** Called after both records were read. It throws unless the caller may rename this object. */
   readonly permit: (source: ObjectRecord) => Promise<void>;
+  readonly reader: SourceReader;
   readonly caller: EventCaller | undefined;
   readonly requestId: string;
   /** The same for all retries of a request that has an idempotency key. The new record carries it. */
@@ -58,15 +62,23 @@ interface Decision {
 }
 
 export async function renameObject(context: ObjectContext, request: RenameRequest): Promise<RenameOutcome> {
-  return retryWhileRaced<RenameOutcome>(context, request.conditions, () => tryToRename(context, request));
+  const check = new ReplacementCheck(context, request, request.reader);
+  return retryWhileRaced<RenameOutcome>(context, request.conditions, () =>
+    tryToRename(context, request, check),
+  );
 }
 
-async function tryToRename(context: ObjectContext, request: RenameRequest): Promise<Attempt> {
+async function tryToRename(
+  context: ObjectContext,
+  request: RenameRequest,
+  check: ReplacementCheck,
+): Promise<Attempt> {
   const { metadata } = context;
   const { bucket, conditions } = request;
   const isBucketUnchanged = bucketUnchanged(metadata, bucket);
   if (versioningOf(context, bucket) !== undefined) return { kind: 'versioned' };
-  const source = await metadata.objects.get(addressOf({ bucket, key: request.source.key }));
+  const from = addressOf({ bucket, key: request.source.key });
+  const source = await metadata.objects.get(from);
   const target = await metadata.objects.get(addressOf(request));
   if (!isBucketUnchanged()) return { kind: 'raced' };
   if (target !== undefined && isOfEarlierTry(context, request, target.record))
@@ -78,6 +90,8 @@ async function tryToRename(context: ObjectContext, request: RenameRequest): Prom
   const failed = failedPrecondition(request, source.record, target?.record);
   if (failed !== undefined) return failed;
   await requireReadable(context, request, source.record, target !== undefined);
+  const isUnchanged = (): boolean => metadata.objects.isUnchanged(from, source.revision);
+  if (!(await check.passes(source.record, isUnchanged))) return { kind: 'raced' };
   const found = target === undefined ? 'absent' : { revision: target.revision };
   const decision = {
     source,

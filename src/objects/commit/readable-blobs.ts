@@ -5,7 +5,7 @@
 //
 // Invariants:
 //   1. A commit that may replace or hide other bytes waits until nodes confirm enough shards of every blob.
-//      One silent node does not delay that. No byte is read here, so undetected corruption passes.
+//      One silent node does not delay that. No byte is read here; replacement-check.ts finds corruption.
 //   2. Any other commit asks only if a blob has more doubtful shards than parity shards, so in a cluster
 //      without losses it sends no message and awaits nothing.
 

@@ -1,15 +1,13 @@
 // Implements CopyObject. Unless encryption or a stronger storage class requires `copyThrough`, the copy is by
 // reference: the new record names the blobs of the source, and no data moves. If its class has another
-// layout, the re-encoder then gives it blobs of its own. Only reading shows that shards are corrupt, so a
-// copy that destroys other bytes first reads its whole source.
+// layout, the re-encoder then gives it blobs of its own. A copy that destroys other bytes first reads its
+// source (commit/replacement-check.ts).
 //
 // The commit has the condition that the source is unchanged, so its blobs cannot have been reclaimed or
 // moved. A copy onto itself commits only over the object that it read (commit/rewrite-source.ts), whether or
 // not it moves data. If another request has changed the object, the copy starts again.
 
 import { assert } from '../../base/core/assert.ts';
-import { errorCodeOf, UnreadableError } from '../../base/core/errors.ts';
-import { NULL_VERSION } from '../../base/core/ids.ts';
 import { createDigest } from '../../base/platform/digests.ts';
 import { journalMissing, missingShardsOf } from '../write/after-write.ts';
 import {
@@ -18,9 +16,9 @@ import {
   checkPreconditionsOn,
   type CommitDecision,
 } from '../commit/commit-object.ts';
-import { addressOf, isLive, type FoundRecord } from '../read/find-record.ts';
+import { addressOf, type FoundRecord } from '../read/find-record.ts';
 import { versioningOf } from '../commit/next-version.ts';
-import { requireReadableBlobs } from '../commit/readable-blobs.ts';
+import { ReplacementCheck } from '../commit/replacement-check.ts';
 import { retryWhileRaced } from '../commit/retry-commit.ts';
 import { isOntoItself, requiredFingerprint } from '../commit/rewrite-source.ts';
 import { findSource, openSource, waitForLeases } from '../read/read-source.ts';
@@ -42,14 +40,8 @@ const REWRITE_TRIES_MAX = 3;
 
 /** The checksums of the copy, and the source they belong to. */
 interface ComputedChecksums {
-  readonly etag: string;
-  readonly blobs: string;
+  readonly source: ObjectRecord;
   readonly checksums: Checksums;
-}
-
-interface SourceRead {
-  readonly kind: 'read';
-  readonly record: ObjectRecord;
 }
 
 type Attempt = CopyOutcome | { readonly kind: 'raced' };
@@ -61,32 +53,31 @@ export async function copyObject(
 ): Promise<CopyOutcome> {
   if (isPointless(context, request)) return { kind: 'pointless' };
   let computed: ComputedChecksums | undefined;
-  /** The body that this request has read whole, as `writesOf` names it. */
-  let verified: string | undefined;
+  const check = new ReplacementCheck(context, request, { ...request.source, signal });
+  const copyBytes = (): Promise<CopyOutcome> => copyThrough(context, request, signal, { keepsEtag: true });
   return retryWhileRaced<CopyOutcome>(context, request.conditions, async () => {
     const source = await findSource(context, request.source);
     if ('kind' in source) return source;
     // A copy by reference would keep the KMS key of the source.
     if (source.record.kms !== undefined) return copyThrough(context, request, signal);
-    if (needsMoreParity(context, request, source.record))
-      return copyThrough(context, request, signal, { keepsEtag: true });
+    if (needsMoreParity(context, request, source.record)) return copyBytes();
     const { checksum } = request;
     if (lacks(source.record, checksum) && !belongsTo(computed, source.record)) {
       const result = await computeChecksum(context, request.source, checksum, signal);
       if ('kind' in result) return result;
       computed = result;
-      verified = result.blobs;
+      check.accept(result.source.blobs);
       return { kind: 'raced' };
     }
-    if (destroysOtherBytes(context, request, source.record) && verified !== writesOf(source.record)) {
-      // A source that changes during every read could never be copied by reference.
-      if (verified !== undefined) return copyThrough(context, request, signal, { keepsEtag: true });
-      const read = await verifySource(context, request, source, signal);
-      if (read.kind !== 'read') return read;
-      verified = writesOf(read.record);
+    // A source that changes during every read, or during every wait, could never be copied by reference.
+    if (check.isDue(source.record)) {
+      if (check.hasRead) return copyBytes();
+      const decision = await checkTarget(context, request, source);
+      if (decision.kind === 'refused') return { kind: decision.verdict };
+      const hasPassed = await check.passes(source.record, () => isUnchanged(context, request, source));
+      if (!hasPassed) return { kind: 'raced' };
     }
-    // A source that changes during every wait could never be copied by reference.
-    if (await changesWhileLeasesEnd(context, request, source)) return copyThrough(context, request, signal);
+    if (await changesWhileLeasesEnd(context, request, source)) return copyBytes();
     return tryToCopy(context, request, source, computed);
   });
 }
@@ -99,38 +90,6 @@ function needsMoreParity({ rules }: ObjectContext, request: CopyRequest, source:
   if (isOntoItself(request, request.source)) return false;
   const { name, m } = wantedLayout(rules, request.properties?.storageClass);
   return name !== wantedLayout(rules, source.storageClass).name && source.blobs.some((blob) => blob.m < m);
-}
-
-/**
- * Unless versioning is enabled, the copy takes the place of the target's null version, be it current or
- * archived. The lookup of the source has brought the view up to date.
- */
-function destroysOtherBytes(context: ObjectContext, request: CopyRequest, source: ObjectRecord): boolean {
-  if (versioningOf(context, request.bucket) === 'Enabled') return false;
-  const replaced = [undefined, NULL_VERSION]
-    .map((archivedAs) => context.metadata.objects.peek(addressOf(request), archivedAs)?.record)
-    .find((record) => record !== undefined && versionName(record) === NULL_VERSION);
-  return replaced !== undefined && isLive(replaced) && writesOf(replaced) !== writesOf(source);
-}
-
-/** Reads the source unless the copy is refused anyway. Rejects with an `UnreadableError` if it cannot. */
-async function verifySource(
-  context: ObjectContext,
-  request: CopyRequest,
-  source: FoundRecord,
-  signal: AbortSignal,
-): Promise<SourceRead | Attempt> {
-  const decision = await checkTarget(context, request, source);
-  if (decision.kind === 'refused') return { kind: decision.verdict };
-  try {
-    return await readSource(context, request.source, signal);
-  } catch (error) {
-    if (errorCodeOf(error) !== 'shards-unavailable') throw error;
-    if (!isUnchanged(context, request, source)) return { kind: 'raced' };
-    // A read cannot tell a lost object from an unavailable one.
-    await requireReadableBlobs(context, source.record, { mayReplace: true });
-    throw new UnreadableError('unavailable');
-  }
 }
 
 /** Waits until no node can serve an older source under a read lease. */
@@ -232,28 +191,12 @@ function lacks(record: ObjectRecord, asked: DigestAlgorithm | undefined): asked 
 }
 
 function belongsTo(computed: ComputedChecksums | undefined, record: ObjectRecord): boolean {
-  return computed?.etag === record.etag && computed.blobs === writesOf(record);
+  return computed?.source.etag === record.etag && writesOf(computed.source) === writesOf(record);
 }
 
 /** Identifies a body. It differs between two writes, and does not change when the body is re-encoded. */
 export function writesOf(record: ObjectRecord): string {
   return record.blobs.map(originOf).join();
-}
-
-/** Reads the whole source, and rejects if that is impossible. The source may change meanwhile. */
-async function readSource(
-  context: ObjectContext,
-  source: CopySource,
-  signal: AbortSignal,
-  onChunk?: (chunk: Uint8Array) => void,
-): Promise<SourceRead | SourceRefusal> {
-  const opened = await openSource<never>(context, source, () => undefined);
-  if (opened.kind !== 'open') return opened;
-  for await (const chunk of opened.body.bytes) {
-    signal.throwIfAborted();
-    onChunk?.(chunk);
-  }
-  return { kind: 'read', record: opened.record };
 }
 
 /** This may take long, so the caller reads the record again afterwards. */
@@ -264,11 +207,13 @@ async function computeChecksum(
   signal: AbortSignal,
 ): Promise<ComputedChecksums | SourceRefusal> {
   const digest = await createDigest(algorithm);
-  const read = await readSource(context, source, signal, (chunk) => digest.update(chunk));
-  if (read.kind !== 'read') return read;
-  const { record } = read;
-  const checksums = { [algorithm]: digest.finish().toString('base64') };
-  return { etag: record.etag, blobs: writesOf(record), checksums };
+  const opened = await openSource<never>(context, source, () => undefined);
+  if (opened.kind !== 'open') return opened;
+  for await (const chunk of opened.body.bytes) {
+    signal.throwIfAborted();
+    digest.update(chunk);
+  }
+  return { source: opened.record, checksums: { [algorithm]: digest.finish().toString('base64') } };
 }
 
 /**

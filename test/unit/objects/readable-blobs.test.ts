@@ -3,6 +3,7 @@
 import { beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { bodyOf } from '../../../src/base/core/body.ts';
 import { appendToObject } from '../../../src/features/append/append-object.ts';
+import { renameObject } from '../../../src/features/rename/rename-object.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { ShardLosses } from '../../support/shard-losses.ts';
 
@@ -134,6 +135,79 @@ describe('a copy of a source whose shards exist, but cannot be read to their end
   });
 });
 
+describe('shards that exist, but cannot be read to their end', () => {
+  const breakShards = () => [2, 3].forEach((id) => bench.shards.fault(id, { breaksAfterBytes: 50_000 }));
+  const rename = (key, more = {}) => {
+    const source = { key: 'source', conditions: {} };
+    return renameObject(bench.context, request(key, { source, otherReadings: [], permit() {}, ...more }));
+  };
+  const completeAfter = async (hours) => {
+    const { uploadId } = await openUpload();
+    breakShards();
+    const laterMs = bench.context.clock.nowMs() + hours * 3_600_000;
+    jest.spyOn(bench.context.clock, 'nowMs').mockReturnValue(laterMs);
+    return bench.multipart.complete(request('target', { uploadId, parts: [] }));
+  };
+
+  beforeEach(() => {
+    bench.metadata.objects.move = async (to, { record, from }) => {
+      await bench.metadata.objects.remove({ ...to, key: from.key }, '', 'any');
+      return bench.metadata.objects.put(to, record, 'any');
+    };
+  });
+
+  test('are not renamed onto another object', async () => {
+    const before = ['source', 'target'].map((key) => bench.record(key));
+    breakShards();
+    await expect(rename('target')).rejects.toMatchObject({ state: 'unavailable' });
+    expect(['source', 'target'].map((key) => bench.record(key))).toEqual(before);
+    expect(bench.shards.openDownloads).toBe(0);
+  });
+
+  test.each([
+    ['to a free key', 'new', {}, 'renamed'],
+    ['with a failed condition', 'target', { ifNoneMatch: '*' }, 'name-taken'],
+  ])('are not read by a rename %s', async (_how, key, conditions, kind) => {
+    breakShards();
+    expect(await rename(key, { conditions })).toMatchObject({ kind });
+    expect(bench.shards.reads).toEqual([]);
+  });
+
+  test('are not renamed if they have replaced the source while it was read', async () => {
+    const before = bench.record('target');
+    const move = bench.metadata.objects.move;
+    bench.metadata.objects.move = async () => {
+      bench.metadata.objects.move = move;
+      await bench.put('source', `${TEXT}y`);
+      breakShards();
+      return { kind: 'conflict' };
+    };
+    await expect(rename('target')).rejects.toMatchObject({ state: 'unavailable' });
+    expect(bench.record('target')).toBe(before);
+  });
+
+  test('a rename whose caller has left changes nothing, and frees its memory', async () => {
+    const [before, release] = [bench.record('target'), jest.fn()];
+    const admission = { reserveUpload: async () => ({ release }) };
+    const reader = { signal: AbortSignal.abort(new Error('gone')), admission };
+    await expect(rename('target', { reader })).rejects.toThrow('gone');
+    expect(bench.record('target')).toBe(before);
+    expect(release).toHaveBeenCalledTimes(1);
+    expect(bench.shards.openDownloads).toBe(0);
+  });
+
+  test.each([25, -25])('replace nothing if they are parts that are %i hours old', async (hours) => {
+    const before = bench.record('target');
+    await expect(completeAfter(hours)).rejects.toMatchObject({ state: 'unavailable' });
+    expect(bench.record('target')).toBe(before);
+  });
+
+  test('are not read again if they are parts of the last day, like the body of a PUT', async () => {
+    expect(await completeAfter(23)).toMatchObject({ kind: 'completed' });
+    expect(bench.shards.reads).toEqual([]);
+  });
+});
+
 test('a copy replaces nothing with an unreadable source that has appeared during its read', async () => {
   const [{ write }, before] = [await WRITES['a copy'](), bench.record('target')];
   const stat = bench.shards.stat.bind(bench.shards);
@@ -165,4 +239,16 @@ test('a part is not copied from a lost object', async () => {
     bench.signal,
   );
   await expect(copying).rejects.toMatchObject({ code: 'shards-unavailable' });
+});
+
+test('a copy keeps the ETag of a source that has changed while it waited for read leases', async () => {
+  let replacing;
+  const replace = async () => {
+    const { uploadId } = await openUpload();
+    await bench.multipart.complete(request('target', { uploadId, parts: [] }));
+  };
+  bench.context.delays = { wait: () => (replacing ??= replace()) };
+  const { record } = await bench.multipart.copy(request('new', { source: request('target') }), bench.signal);
+  expect(record.etag).toMatch(/-1$/);
+  expect(record.etag).toBe(bench.record('target').etag);
 });

@@ -18,6 +18,7 @@ import {
   claimedChecksum,
   typedChecksumsOf,
 } from '../objects/checksums.ts';
+import { sourceReaderOf } from '../objects/copy-source.ts';
 import { commitErrorOf } from '../objects/put-object.ts';
 import { conditionsOf, quoted } from '../reading/object-reading.ts';
 import { customerKeyOf, encryptionOf, partKeyErrorOf } from '../encryption/customer-key.ts';
@@ -50,7 +51,8 @@ export function completeMultipartUpload(parts: ServiceParts): TypedHandler<'Comp
       checksum,
       checksumType: request.ChecksumType,
       sizeBytes: request.MpuObjectSize,
-      fullMd5: request.FullObjectMD5 === true ? { signal: call.signal } : undefined,
+      fullMd5: request.FullObjectMD5,
+      reader: sourceReaderOf(parts, call),
       caller: await eventCallerOf(parts, call),
       requestId: call.context.requestId,
     });
