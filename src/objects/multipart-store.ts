@@ -89,12 +89,6 @@ interface PacedRead {
   readonly pace?: (source: OutgoingBody) => OutgoingBody;
 }
 
-/** The request for which stored bytes are read. The node's own reads have none of these members. */
-export interface SourceReader extends PacedRead {
-  readonly admission?: BodyAdmission | undefined;
-  readonly signal?: AbortSignal;
-}
-
 /**
  * Where a copy reads from. `conditions` are those of the x-amz-copy-source-if-* headers.
  * The keys decrypt the source.
@@ -147,9 +141,8 @@ export interface CompleteUploadRequest extends UploadLocator, DecryptionKeys, Re
   readonly checksumType?: 'COMPOSITE' | 'FULL_OBJECT';
   /** The size that the client claims for the whole object. */
   readonly sizeBytes?: number;
-  /** Asks for the MD5 of the whole object as its ETag, which takes a read. */
-  readonly fullMd5?: boolean;
-  readonly reader?: SourceReader;
+  /** Asks for the MD5 of the whole object as its ETag. The signal ends the read that this takes. */
+  readonly fullMd5?: { readonly signal: AbortSignal };
   /** The object is a version that another site made. */
   readonly replica?: Replica;
   readonly requestId: string;

@@ -18,10 +18,9 @@ import { versioningOf } from '../../objects/commit/next-version.ts';
 import { countsRemovedNode, withoutRemovedNodes } from '../../objects/commit/removed-nodes.ts';
 import { retryWhileRaced } from '../../objects/commit/retry-commit.ts';
 import { requireReadableBlobs } from '../../objects/commit/readable-blobs.ts';
-import { ReplacementCheck } from '../../objects/commit/replacement-check.ts';
+import { ReplacementCheck, type SourceReader } from '../../objects/commit/replacement-check.ts';
 import { commitMoveWithinQuota } from '../../objects/commit/within-quota.ts';
 import { evaluateReadConditions, unconditional } from '../../objects/conditions.ts';
-import type { SourceReader } from '../../objects/multipart-store.ts';
 import type { ObjectContext } from '../../objects/object-context.ts';
 import type { Conditions, ObjectLocator } from '../../objects/object-store.ts';
 import { addressOf } from '../../objects/read/find-record.ts';
@@ -89,9 +88,10 @@ async function tryToRename(
   if (otherKey !== undefined) return { kind: 'ambiguous', otherKey };
   const failed = failedPrecondition(request, source.record, target?.record);
   if (failed !== undefined) return failed;
-  await requireReadable(context, request, source.record, target !== undefined);
   const isUnchanged = (): boolean => metadata.objects.isUnchanged(from, source.revision);
-  if (!(await check.passes(source.record, isUnchanged))) return { kind: 'raced' };
+  if (!(await check.passes(source, isUnchanged))) return { kind: 'raced' };
+  // The read may take long, so the KMS key is checked afterwards.
+  await requireReadable(context, request, source.record, target !== undefined);
   const found = target === undefined ? 'absent' : { revision: target.revision };
   const decision = {
     source,

@@ -14,7 +14,6 @@ import type { OperationCall } from '../../net/bus/rpc/operation.ts';
 import { authorizeBucket, noSuchBucket } from '../../s3/service/access/access.ts';
 import { eventCallerOf } from '../../s3/service/event-caller.ts';
 import { untyped, type ServiceParts } from '../../s3/service/handler.ts';
-import { sourceReaderOf } from '../../s3/service/objects/copy-source.ts';
 import { noSuchKey, requireKey } from '../../s3/service/objects/object-headers.ts';
 import { conditionsOf, preconditionFailed } from '../../s3/service/reading/object-reading.ts';
 import type { Feature, FeatureContext } from '../feature.ts';
@@ -53,7 +52,7 @@ export function renameOperations(
       lostBlanks: lostBlanksOf(request, call.context.origin),
       mayKnowOf: (key) => mayKnowOf(parts, call, bucket, key),
       permit: (source) => requireRenameAllowed(parts, call, rename, source),
-      reader: sourceReaderOf(parts, call),
+      reader: { admission: call.admission, signal: call.signal, ...parts.rateLimits.copyPacing(call) },
       caller: await eventCallerOf(parts, call),
       requestId: call.context.requestId,
       retryId: retryIdOf(call, rename),

@@ -66,7 +66,7 @@ export async function copyObject(
       const result = await computeChecksum(context, request.source, checksum, signal);
       if ('kind' in result) return result;
       computed = result;
-      check.accept(result.source.blobs);
+      check.noteRead(result.source.blobs);
       return { kind: 'raced' };
     }
     // A source that changes during every read, or during every wait, could never be copied by reference.
@@ -74,7 +74,7 @@ export async function copyObject(
       if (check.hasRead) return copyBytes();
       const decision = await checkTarget(context, request, source);
       if (decision.kind === 'refused') return { kind: decision.verdict };
-      const hasPassed = await check.passes(source.record, () => isUnchanged(context, request, source));
+      const hasPassed = await check.passes(source, () => isUnchanged(context, request, source));
       if (!hasPassed) return { kind: 'raced' };
     }
     if (await changesWhileLeasesEnd(context, request, source)) return copyBytes();
@@ -248,7 +248,9 @@ async function tryToCopyThrough(
     isOntoItself(request, request.source) && versioningOf(context, request.bucket) !== 'Enabled';
   const released = releasesSource ? opened.record.blobs : undefined;
   const fingerprint = requiredFingerprint(context, request, request.source, opened);
-  const inherited = keepsEtag && { inherited: inheritedFrom(request, opened.record) };
+  // The source may have changed. The ETag of an object with its own key is no MD5.
+  const inherits = keepsEtag && opened.record.kms === undefined;
+  const inherited = inherits && { inherited: inheritedFrom(request, opened.record) };
   const write = { ...putOf(request, opened.record), ...inherited };
   const writing =
     released === undefined && fingerprint === undefined

@@ -14,8 +14,7 @@
 import { createDigest } from '../../base/platform/digests.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { LIST_PARTS_MAX, MULTIPART_PARTS_MAX, PART_BYTES_MIN } from '../../base/core/limits.ts';
-import { isoTimeMs } from '../../base/core/time-text.ts';
-import { DAY_MS, nextTurn } from '../../base/platform/clock.ts';
+import { nextTurn } from '../../base/platform/clock.ts';
 import type { Versioned } from '../../metadata/records/commits.ts';
 import { assembledObject } from './assembled-object.ts';
 import { journalMissing } from '../write/after-write.ts';
@@ -31,13 +30,12 @@ import { addressOf, findRecord } from '../read/find-record.ts';
 import { openRange } from '../read/open-range.ts';
 import { checksumOfParts, sameChecksum, type ChecksumPlan } from './part-checksums.ts';
 import { replicaOf, retained, versioningOf } from '../commit/next-version.ts';
-import { ReplacementCheck } from '../commit/replacement-check.ts';
 import { retryWhileRaced } from '../commit/retry-commit.ts';
 import { fingerprintOf } from '../commit/rewrite-source.ts';
 import { uploadAddressOf } from './upload-part.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import { haveSameOrigins } from '../../contracts/blob-origin.ts';
-import type { BlobRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
+import type { ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import type { CompletedPart, CompleteUploadOutcome, CompleteUploadRequest } from '../multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 
@@ -52,11 +50,9 @@ export async function completeUpload(
   context: ObjectContext,
   request: CompleteUploadRequest,
 ): Promise<CompleteUploadOutcome> {
-  const hashed = request.fullMd5 === true ? await hashParts(context, request) : undefined;
-  const check = new ReplacementCheck(context, request, request.reader);
-  check.accept(hashed?.blobs ?? []);
+  const hashed = request.fullMd5 && (await hashParts(context, request, request.fullMd5.signal));
   return retryWhileRaced<CompleteUploadOutcome>(context, request.conditions, () =>
-    tryToComplete(context, { hashed, ...request }, check),
+    tryToComplete(context, { hashed, ...request }),
   );
 }
 
@@ -67,6 +63,7 @@ export async function completeUpload(
 async function hashParts(
   context: ObjectContext,
   request: CompleteUploadRequest,
+  signal: AbortSignal,
 ): Promise<Completion['hashed']> {
   const { uploads } = context.metadata;
   const address = uploadAddressOf(request);
@@ -79,17 +76,13 @@ async function hashParts(
   const opened = await openRange(context, object.blobs, { start: 0, end: object.size });
   if (opened.kind === 'gone') throw new PredastoreError('shards-unavailable', 'a part of the upload is gone');
   for await (const chunk of opened.read(undefined).bytes) {
-    request.reader?.signal?.throwIfAborted();
+    signal.throwIfAborted();
     digest.update(chunk);
   }
   return { etag: digest.finish().toString('hex'), blobs: object.blobs };
 }
 
-async function tryToComplete(
-  context: ObjectContext,
-  request: Completion,
-  check: ReplacementCheck,
-): Promise<Attempt> {
+async function tryToComplete(context: ObjectContext, request: Completion): Promise<Attempt> {
   const { uploads, objects } = context.metadata;
   const address = uploadAddressOf(request);
   const upload = await uploads.get(address);
@@ -116,8 +109,6 @@ async function tryToComplete(
   if (decision.kind === 'source-changed') return decision;
   if (decision.kind === 'refused') return { kind: decision.verdict };
   const condition = (): boolean => uploads.isUnchanged(address, chosen);
-  check.accept(recentBlobsOf(context, chosen));
-  if (!(await check.passes(assembled, condition))) return { kind: 'raced' };
   const completes = {
     partBytes: uploaded.parts.reduce((sum, { record }) => sum + record.size, 0),
     end: () => uploads.remove(address, { revision: upload.revision }),
@@ -127,17 +118,6 @@ async function tryToComplete(
   if (ending.kind !== 'committed') return ending;
   journalMissing(context, request, assembled.blobs);
   return { kind: 'completed', record: ending.record };
-}
-
-/**
- * A PUT does not read back what it has just synced, and neither does an upload, or it would move all its
- * bytes twice. Parts that have lain for a day are stored data like any other.
- */
-function recentBlobsOf({ clock }: ObjectContext, parts: readonly Versioned<PartRecord>[]): BlobRecord[] {
-  const nowMs = clock.nowMs();
-  return parts.flatMap(({ record }) =>
-    Math.abs(nowMs - isoTimeMs(record.modified)) < DAY_MS ? record.blobs : [],
-  );
 }
 
 /** A new version expects the record that was read, or two concurrent completions would each add one. */

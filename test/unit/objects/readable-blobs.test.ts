@@ -135,18 +135,11 @@ describe('a copy of a source whose shards exist, but cannot be read to their end
   });
 });
 
-describe('shards that exist, but cannot be read to their end', () => {
+describe('a rename of shards that exist, but cannot be read to their end', () => {
   const breakShards = () => [2, 3].forEach((id) => bench.shards.fault(id, { breaksAfterBytes: 50_000 }));
   const rename = (key, more = {}) => {
     const source = { key: 'source', conditions: {} };
     return renameObject(bench.context, request(key, { source, otherReadings: [], permit() {}, ...more }));
-  };
-  const completeAfter = async (hours) => {
-    const { uploadId } = await openUpload();
-    breakShards();
-    const laterMs = bench.context.clock.nowMs() + hours * 3_600_000;
-    jest.spyOn(bench.context.clock, 'nowMs').mockReturnValue(laterMs);
-    return bench.multipart.complete(request('target', { uploadId, parts: [] }));
   };
 
   beforeEach(() => {
@@ -156,7 +149,7 @@ describe('shards that exist, but cannot be read to their end', () => {
     };
   });
 
-  test('are not renamed onto another object', async () => {
+  test('replaces nothing', async () => {
     const before = ['source', 'target'].map((key) => bench.record(key));
     breakShards();
     await expect(rename('target')).rejects.toMatchObject({ state: 'unavailable' });
@@ -167,13 +160,13 @@ describe('shards that exist, but cannot be read to their end', () => {
   test.each([
     ['to a free key', 'new', {}, 'renamed'],
     ['with a failed condition', 'target', { ifNoneMatch: '*' }, 'name-taken'],
-  ])('are not read by a rename %s', async (_how, key, conditions, kind) => {
+  ])('reads nothing %s', async (_how, key, conditions, kind) => {
     breakShards();
     expect(await rename(key, { conditions })).toMatchObject({ kind });
     expect(bench.shards.reads).toEqual([]);
   });
 
-  test('are not renamed if they have replaced the source while it was read', async () => {
+  test('replaces nothing if they have become the source since its read', async () => {
     const before = bench.record('target');
     const move = bench.metadata.objects.move;
     bench.metadata.objects.move = async () => {
@@ -186,7 +179,7 @@ describe('shards that exist, but cannot be read to their end', () => {
     expect(bench.record('target')).toBe(before);
   });
 
-  test('a rename whose caller has left changes nothing, and frees its memory', async () => {
+  test('changes nothing if its caller has left, and frees its memory', async () => {
     const [before, release] = [bench.record('target'), jest.fn()];
     const admission = { reserveUpload: async () => ({ release }) };
     const reader = { signal: AbortSignal.abort(new Error('gone')), admission };
@@ -196,15 +189,29 @@ describe('shards that exist, but cannot be read to their end', () => {
     expect(bench.shards.openDownloads).toBe(0);
   });
 
-  test.each([25, -25])('replace nothing if they are parts that are %i hours old', async (hours) => {
+  test('does not replace the same bytes in other shards, such as those of a re-encoded copy', async () => {
+    const [blob] = bench.record('target').blobs;
+    blob.origin = bench.record('source').blobs[0].write;
+    breakShards();
+    await expect(rename('target')).rejects.toMatchObject({ state: 'unavailable' });
+    expect(bench.record('target').blobs).toEqual([blob]);
+  });
+
+  test('replaces nothing if the KMS key of its source is disabled during the read', async () => {
     const before = bench.record('target');
-    await expect(completeAfter(hours)).rejects.toMatchObject({ state: 'unavailable' });
+    bench.record('source').kms = { key: 'a' };
+    const secretOf = async () => {
+      if (bench.shards.reads.length > 0) throw new Error('disabled');
+    };
+    bench.context.kmsSecrets = { secretOf };
+    await expect(rename('target')).rejects.toThrow('disabled');
     expect(bench.record('target')).toBe(before);
   });
 
-  test('are not read again if they are parts of the last day, like the body of a PUT', async () => {
-    expect(await completeAfter(23)).toMatchObject({ kind: 'completed' });
-    expect(bench.shards.reads).toEqual([]);
+  test('probes nodes again that seemed to be down, as a GET does', async () => {
+    for (const id of [2, 3]) bench.shards.fault(id, { down: true });
+    bench.shards.recheck = async () => [2, 3].forEach((id) => bench.shards.fault(id, {}));
+    expect(await rename('target')).toMatchObject({ kind: 'renamed' });
   });
 });
 
@@ -251,4 +258,17 @@ test('a copy keeps the ETag of a source that has changed while it waited for rea
   const { record } = await bench.multipart.copy(request('new', { source: request('target') }), bench.signal);
   expect(record.etag).toMatch(/-1$/);
   expect(record.etag).toBe(bench.record('target').etag);
+});
+
+test('a copy does not inherit the ETag of an SSE-KMS object that has replaced its source', async () => {
+  const [secret, md5] = [{ bytes: Buffer.alloc(32, 9) }, bench.record('source').etag];
+  bench.context.kmsSecrets = { secretOf: async () => secret };
+  const encrypted = request('source', { customerKey: secret, properties: { kms: { key: 'a' } } });
+  let replacing;
+  const replace = () => bench.objects.put(encrypted, bodyOf(Buffer.from(TEXT)), bench.signal);
+  bench.context.delays = { wait: () => (replacing ??= replace()) };
+  const source = request('source', { permitKms: async () => undefined });
+  const { record } = await bench.multipart.copy(request('new', { source }), bench.signal);
+  expect(bench.record('source').etag).not.toBe(md5);
+  expect(record.etag).toBe(md5);
 });

@@ -18,7 +18,6 @@ import {
   claimedChecksum,
   typedChecksumsOf,
 } from '../objects/checksums.ts';
-import { sourceReaderOf } from '../objects/copy-source.ts';
 import { commitErrorOf } from '../objects/put-object.ts';
 import { conditionsOf, quoted } from '../reading/object-reading.ts';
 import { customerKeyOf, encryptionOf, partKeyErrorOf } from '../encryption/customer-key.ts';
@@ -51,8 +50,7 @@ export function completeMultipartUpload(parts: ServiceParts): TypedHandler<'Comp
       checksum,
       checksumType: request.ChecksumType,
       sizeBytes: request.MpuObjectSize,
-      fullMd5: request.FullObjectMD5,
-      reader: sourceReaderOf(parts, call),
+      fullMd5: request.FullObjectMD5 === true ? { signal: call.signal } : undefined,
       caller: await eventCallerOf(parts, call),
       requestId: call.context.requestId,
     });

@@ -5,7 +5,7 @@ import { parseCopySource } from '../../../contracts/copy-source.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
 import { invalidRequest, invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
-import type { CopySource, SourceReader, SourceRefusal } from '../../../objects/multipart-store.ts';
+import type { CopySource, SourceRefusal } from '../../../objects/multipart-store.ts';
 import { authorizeSourceBucket, isAllowedOnKey, noSuchBucket } from '../access/access.ts';
 import { conditionsOf, preconditionFailed } from '../reading/object-reading.ts';
 import { keyErrorOf, sourceKeyOf } from '../encryption/customer-key.ts';
@@ -48,11 +48,6 @@ export async function authorizeCopySource(
     ...kmsPermit(parts, call, { bucketName: bucket.name, key }),
     ...parts.rateLimits.copyPacing(call),
   };
-}
-
-/** Makes a read of stored bytes count against the limits of the call, and end with it. */
-export function sourceReaderOf(parts: ServiceParts, call: OperationCall): SourceReader {
-  return { admission: call.admission, signal: call.signal, ...parts.rateLimits.copyPacing(call) };
 }
 
 interface CopyTarget {
