@@ -266,7 +266,7 @@ export class VersionedWorkload {
     const endedAt = performance.now();
     const isDone = textOf(reply).includes('<CopyObjectResult');
     const isMissing = reply?.status === 404 && textOf(reply).includes('NoSuchVersion');
-    if (isDone && !beganEarly(reply)) this.#keys.name(actor, key, body.id, header(reply, 'x-amz-version-id'));
+    if (mustNameCopy(reply)) this.#keys.name(actor, key, body.id, header(reply, 'x-amz-version-id'));
     if (isDone || isMissing) {
       const action = { kind: isDone ? 'present' : 'missing', version } as const;
       this.#keys.record(actor, source, { action, beganAt, endedAt });
@@ -414,8 +414,8 @@ interface Dropped {
 }
 
 /** After 25 s a copy sends its headers before its outcome, and so has no version id (gateway/early-status.ts). */
-function beganEarly(reply: WireReply | undefined): boolean {
-  return textOf(reply).includes(' '.repeat(4096));
+function mustNameCopy(reply: WireReply | undefined): boolean {
+  return textOf(reply).includes('<CopyObjectResult') && !textOf(reply).includes(' '.repeat(4096));
 }
 
 /** 409: the request met another one. */
