@@ -36,11 +36,19 @@ export interface ObjectLocator {
   readonly key: string;
 }
 
+/** Rejects unless the caller may act on this record. */
+export type ObjectPermit = (record: ObjectRecord) => Promise<void>;
+
 export interface VersionLocator extends ObjectLocator {
   /** An id or `null`; absent: the current version. */
   readonly versionId?: string;
   /** The current record, where a read lease covers it. It is used without a read barrier. */
   readonly leased?: Versioned<ObjectRecord> | undefined;
+  /**
+   * Set if the caller's access depends on the object, which may have been replaced since it was checked. The
+   * request then reveals, changes or removes only a record that has passed this.
+   */
+  readonly permit?: ObjectPermit | undefined;
 }
 
 export type NotFound =

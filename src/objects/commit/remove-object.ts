@@ -52,6 +52,7 @@ async function removeOnly(context: ObjectContext, request: RemoveRequest): Promi
   if (!condition()) return { kind: 'raced' };
   if (current === undefined) return explainAbsence(context, request);
   if (isAnother(request, current)) return { kind: 'conflict' };
+  await request.permit?.(current.record);
   const verdict = evaluateWriteConditions(request.conditions, current.record);
   if (verdict !== 'proceed') return { kind: verdict };
   const expected = removesAny(request) ? 'any' : { revision: current.revision };
@@ -64,8 +65,8 @@ async function removeOnly(context: ObjectContext, request: RemoveRequest): Promi
   return { kind: outcome.kind === 'committed' ? 'removed' : 'raced' };
 }
 
-function removesAny({ conditions, expiry }: RemoveRequest): boolean {
-  return unconditional(conditions) && expiry === undefined;
+function removesAny({ conditions, expiry, permit }: RemoveRequest): boolean {
+  return unconditional(conditions) && expiry === undefined && permit === undefined;
 }
 
 /**
@@ -123,10 +124,11 @@ async function decideMarker(
   request: RemoveRequest,
 ): Promise<CommitDecision | { readonly kind: 'conflict' }> {
   const { conditions, expiry } = request;
-  if (expiry === undefined && unconditional(conditions)) return checkPreconditions(context, request);
+  if (removesAny(request)) return checkPreconditions(context, request);
   const current = await context.metadata.objects.get(addressOf(request));
   if (current === undefined)
     return expiry === undefined ? checkPreconditionsOn(conditions, current) : { kind: 'conflict' };
+  await request.permit?.(current.record);
   const isKept = expiry !== undefined && (await verdictOn(context, request, current.record)) !== 'free';
   return isKept || isAnother(request, current) ? { kind: 'conflict' } : judgeFound(conditions, current);
 }
@@ -150,6 +152,7 @@ async function removeVersion(
     return absence.kind === 'absent' ? { kind: 'absent', versionId: version } : absence;
   }
   if (isAnother(request, found)) return { kind: 'conflict' };
+  await request.permit?.(found.record);
   const decision = judgeFound(request.conditions, found);
   if (decision.kind === 'refused') return { kind: decision.verdict };
   // The removal is conditional on this record, so it fails if a lock or a change is added in between.

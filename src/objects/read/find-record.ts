@@ -2,7 +2,7 @@
 
 import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
 import { assert } from '../../base/core/assert.ts';
-import type { MaybePromise } from '../../base/core/maybe-promise.ts';
+import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
 import { ContentionError } from '../../base/core/errors.ts';
 import type { Versioned } from '../../metadata/records/commits.ts';
 import { versionName } from '../../metadata/subjects.ts';
@@ -34,6 +34,16 @@ export function findRecord(
   context: ObjectContext,
   object: VersionLocator,
 ): MaybePromise<FoundRecord | NotFound> {
+  const { permit } = object;
+  const finding = findLive(context, object);
+  if (permit === undefined) return finding;
+  return whenResolved(finding, async (found) => {
+    if (!('kind' in found)) await permit(found.record);
+    return found;
+  });
+}
+
+function findLive(context: ObjectContext, object: VersionLocator): MaybePromise<FoundRecord | NotFound> {
   const { leased, bucket } = object;
   if (leased !== undefined) return asCurrent(leased);
   if (isSnapshotBucket(bucket))
@@ -50,7 +60,7 @@ function asCurrent({ record, revision }: Versioned<ObjectRecord>): FoundRecord {
   return { isCurrent: true, record, revision };
 }
 
-/** Like `findRecord`, but also returns delete markers. */
+/** Like `findRecord`, but also returns delete markers, and asks no permit. */
 export function findVersion(
   context: ObjectContext,
   object: VersionLocator,

@@ -13,6 +13,8 @@
 //  7. In MinIO's dialect, a stored `/a` receives requests that would otherwise reach `a`. Policies must
 //     therefore allow both names.
 //  8. No grant opens the buckets of an account that Spinifex has closed or removed.
+//  9. A verdict that depends on the tags or the ACL of an object holds only for that record. The handler
+//     passes `permitOf` to the store, which repeats the check with the record that it uses.
 
 import type { CallContext, OperationCall } from '../../../net/bus/rpc/operation.ts';
 import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
@@ -33,6 +35,7 @@ import { compileBucketAccess, type BucketAccess } from '../../../auth/bucket-acc
 import { accountOfArn, isRootArn, type Identity } from '../../../auth/identity.ts';
 import { endpointPolicyOf } from '../../../auth/policy/endpoint-policy.ts';
 import { accountCaller, ANONYMOUS, LOGGING_SERVICE } from '../../../auth/policy/principal.ts';
+import type { ObjectPermit } from '../../../objects/object-store.ts';
 import { isRemoving } from './account-remover.ts';
 import { isClosed } from './closed-accounts.ts';
 import { leasedRecordOf } from '../fast-reads/leased-reads.ts';
@@ -71,10 +74,11 @@ export async function authorizeSourceBucket(
   parts: ServiceParts,
   call: OperationCall,
   request: BucketRequest,
+  stored?: ObjectRecord,
 ): Promise<BucketRecord> {
   if (!isSnapshotBucketName(request.Bucket)) requireBucketName(request.Bucket);
   const bucket = await resolveReadable(parts, request.Bucket);
-  return admit(parts, call, { request, action: 's3:GetObject', bucket });
+  return admit(parts, call, { request, action: 's3:GetObject', bucket, stored });
 }
 
 /** Like `authorizeBucket`, but with an up-to-date record, for operations on the bucket itself. */
@@ -230,12 +234,35 @@ export interface KeyRequest {
   readonly IfMatchSize?: number | undefined;
 }
 
+export interface KeyCheck extends KeyRequest {
+  readonly action: string;
+  /** The record to judge. Without it, the key is looked up if the verdict depends on its object. */
+  readonly stored?: ObjectRecord | undefined;
+}
+
+/** The calls for which a check has looked up an object. */
+const dependOnObjects = new WeakSet<OperationCall>();
+
+/** Repeats a check that has passed, for another record. Undefined if no verdict has depended on one. */
+export function permitOf(
+  parts: ServiceParts,
+  call: OperationCall,
+  bucket: BucketRecord,
+  { action, request }: { readonly action: string; readonly request: KeyRequest },
+): ObjectPermit | undefined {
+  if (!dependOnObjects.has(call)) return undefined;
+  return async (stored) => {
+    const refusal = await refusalOnKey(parts, call, bucket, { ...request, action, stored });
+    if (refusal !== undefined) throw accessDenied(refusal);
+  };
+}
+
 /** Whether the caller may do something to one key, for operations on many. */
 export async function isAllowedOnKey(
   parts: ServiceParts,
   call: OperationCall,
   bucket: BucketRecord,
-  request: KeyRequest & { readonly action: string },
+  request: KeyCheck,
 ): Promise<boolean> {
   return (await refusalOnKey(parts, call, bucket, request)) === undefined;
 }
@@ -245,11 +272,11 @@ export async function refusalOnKey(
   parts: ServiceParts,
   call: OperationCall,
   bucket: BucketRecord,
-  { action, ...request }: KeyRequest & { readonly action: string },
+  { action, stored, ...request }: KeyCheck,
 ): Promise<AccessRequest | undefined> {
   const identity = effectiveIdentity(parts, call.context, await identityOf(parts, call.context), bucket);
   if (isPlainlyOwn(parts, call.context, identity, bucket)) return undefined;
-  return refusalOf(parts, call, { identity, bucket, action, request: definedFields({ ...request }) });
+  return refusalOf(parts, call, { identity, bucket, action, stored, request: definedFields({ ...request }) });
 }
 
 /**
@@ -314,6 +341,7 @@ interface BucketAccessRequest {
   readonly request: BucketRequest;
   readonly action: string;
   readonly bucket: BucketRecord | undefined;
+  readonly stored?: ObjectRecord | undefined;
 }
 
 function admit(
@@ -321,12 +349,12 @@ function admit(
   call: OperationCall,
   attempt: BucketAccessRequest,
 ): MaybePromise<BucketRecord> {
-  const { bucket, request, action } = attempt;
+  const { bucket, request, action, stored } = attempt;
   if (bucket === undefined) throw noSuchBucket(request.Bucket);
   const checked = whenResolved(identityOf(parts, call.context), (known) => {
     const identity = effectiveIdentity(parts, call.context, known, bucket);
     if (isPlainlyOwn(parts, call.context, identity, bucket)) return undefined;
-    return refusalOf(parts, call, { identity, bucket, action, request: { ...request } });
+    return refusalOf(parts, call, { identity, bucket, action, stored, request: { ...request } });
   });
   return whenResolved(checked, (refusal) => {
     if (refusal !== undefined) throw accessDenied(refusal);
@@ -391,10 +419,9 @@ function isPlainlyOwn(
   );
 }
 
-interface Question {
+interface Question extends Pick<KeyCheck, 'action' | 'stored'> {
   readonly identity: Identity | undefined;
   readonly bucket: BucketRecord;
-  readonly action: string;
   readonly request: Readonly<Record<string, unknown>>;
   /** The name that policies see instead of the request's key. */
   readonly alias?: string;
@@ -462,18 +489,19 @@ async function firstRefusal(
 }
 
 /**
- * Repeats the check with the stored object. If there is none, a caller who may list the bucket is allowed,
- * and receives the 404 later.
+ * Repeats the check with the stored object. If there is none, a caller who may list the bucket may read, and
+ * receives the 404 later. Other actions can have an effect without an object, such as a delete marker.
  */
 async function refusalOfObject(
   parts: ServiceParts,
   call: OperationCall,
   question: Question,
 ): Promise<AccessRequest | undefined> {
-  const object = await storedObject(parts, call, question);
+  const object = question.stored ?? (await storedObject(parts, call, question));
   const asked = questionOf(parts, call, question, object);
   if (authorize(asked) === 'allow') return undefined;
-  if (object !== undefined || endpointVerdict(asked) !== 'allow') return asked;
+  const endsIn404 = object === undefined && question.action.startsWith('s3:Get');
+  if (!endsIn404 || endpointVerdict(asked) !== 'allow') return asked;
   const request = { ...question.request, Prefix: question.request['Key'] };
   const listing = questionOf(parts, call, { ...question, action: 's3:ListBucket', request }, undefined);
   return authorize(listing) === 'allow' ? undefined : listing;
@@ -486,6 +514,7 @@ async function storedObject(
 ): Promise<ObjectRecord | undefined> {
   const { Key: key, VersionId: versionId } = request as KeyRequest;
   if (key === undefined) return undefined;
+  dependOnObjects.add(call);
   const version = versionId === undefined ? {} : { versionId };
   const leased = leasedRecordOf(call);
   const outcome = await objects.head({ bucket, key, leased, conditions: {}, ...version, recordOnly: true });

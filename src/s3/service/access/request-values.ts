@@ -334,13 +334,13 @@ function remainingRetentionDays({ request, nowMs }: ValueSources): string | unde
 
 /** Replaces the field `Tagging` for a copy that keeps the tags of its source. */
 export interface CopiedTags {
-  readonly copiedTags?: () => ReadonlyMap<string, string>;
+  readonly copiedTags?: ReadonlyMap<string, string>;
 }
 
 /** Tags that a request brings: `a=1&b=2` with a new object, a TagSet in a document. */
 function requestTags(request: ValueSources['request']): ReadonlyMap<string, string> {
   const { copiedTags }: CopiedTags = request;
-  if (copiedTags !== undefined) return copiedTags();
+  if (copiedTags !== undefined) return copiedTags;
   const tagging = request['Tagging'];
   const set =
     typeof tagging === 'object' && tagging !== null ? (tagging as { TagSet?: unknown }).TagSet : undefined;

@@ -1,6 +1,7 @@
 // Handles the operations that read and set the ACLs of buckets and objects.
 
 import { isDeepStrictEqual } from 'node:util';
+import { S3Error } from '../../../contracts/s3-errors.ts';
 import { accessOf, authorizeBucket } from '../access/access.ts';
 import { onBucket, storeSetting } from '../bucket-settings.ts';
 import { type ServiceParts, resultHandlers } from '../handler.ts';
@@ -41,7 +42,11 @@ export const aclOperations = (parts: ServiceParts) => ({
       if (isOutdated) return reviseVersion(parts, call, target, ({ acl: _outdated, ...others }) => others);
       const acl = requiredAcl(parts, bucket, request, subject);
       if (acl === undefined) return versionFieldOf(record, bucket, request.VersionId);
-      return reviseVersion(parts, call, target, (now) => ({ ...now, acl }));
+      return reviseVersion(parts, call, target, (now) => {
+        // The new ACL names the owner of the object that was read above.
+        if ((now.acl?.owner ?? bucket.account) !== owner) throw new S3Error('OperationAborted');
+        return { ...now, acl };
+      });
     },
   }),
 });

@@ -8,7 +8,7 @@ import type { RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, KmsUse } from '../../../contracts/records.ts';
 import { deniedBecause, invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import type { ReencryptOutcome } from '../../../objects/multipart-store.ts';
-import { authorizeBucket, requireKmsKey, type KmsAccessRequest } from '../access/access.ts';
+import { authorizeBucket, permitOf, requireKmsKey, type KmsAccessRequest } from '../access/access.ts';
 import { requireKey } from '../objects/object-headers.ts';
 import { writeWarnings } from '../objects/put-object.ts';
 import { absenceErrorOf } from '../reading/object-reading.ts';
@@ -62,11 +62,12 @@ function updateObjectEncryption(parts: ServiceParts): TypedHandler<'UpdateObject
     const { Key: key } = request;
     requireKey(key);
     const version = versionOf(request.VersionId);
-    const bucket = await authorizeBucket(parts, call, request, 's3:UpdateObjectEncryption');
+    const action = 's3:UpdateObjectEncryption';
+    const bucket = await authorizeBucket(parts, call, request, action);
     const { arn, bucketKey } = requestedNewKey(request, call, bucket);
     const permit = async (actions: readonly KeyAction[], use: KmsAccessRequest['use']): Promise<void> => {
       const object = { bucketName: bucket.name, key };
-      for (const action of actions) await requireKmsKey(parts, call, { action, use, object });
+      for (const needed of actions) await requireKmsKey(parts, call, { action: needed, use, object });
     };
     const how = { algorithm: 'aws:kms', ...(bucketKey && { bucketKey }) } as const;
     const chosen = await parts.keyService.choose(bucket.account, arn, (name) =>
@@ -78,6 +79,7 @@ function updateObjectEncryption(parts: ServiceParts): TypedHandler<'UpdateObject
       ...version,
       kms: { ...how, key: chosen.arn, generation: chosen.generation },
       secret: chosen.secret,
+      permit: permitOf(parts, call, bucket, { action, request }),
       permitKms: (use: KmsUse) => permit(OF_PRESENT, use),
       requestId: call.context.requestId,
       admission: call.admission,

@@ -70,17 +70,17 @@ async function detailsOf(
   object: ListedKey,
 ): Promise<Details> {
   const { Key, VersionId, isCurrent } = object;
-  // A denial on the current object also holds where a listing names it as a version.
-  const may = async (action: string): Promise<boolean> =>
-    (!isCurrent || (await isAllowedOnKey(parts, call, bucket, { action, Key }))) &&
-    (VersionId === undefined || (await isAllowedOnKey(parts, call, bucket, { action, Key, VersionId })));
-  const [mayRead, mayReadTags] = await Promise.all([may('s3:GetObject'), may('s3:GetObjectTagging')]);
-  if (!mayRead && !mayReadTags) return {};
   const locator = { bucket, key: Key, ...versionOf(VersionId) };
   const outcome = await parts.objects.head({ conditions: {}, recordOnly: true, ...locator });
   // The object was deleted after the page was read.
   if (outcome.kind !== 'found') return {};
   const { record } = outcome;
+  const check = { Key, stored: record };
+  // A denial on the current object also holds where a listing names it as a version.
+  const may = async (action: string): Promise<boolean> =>
+    (!isCurrent || (await isAllowedOnKey(parts, call, bucket, { ...check, action }))) &&
+    (VersionId === undefined || (await isAllowedOnKey(parts, call, bucket, { ...check, action, VersionId })));
+  const [mayRead, mayReadTags] = await Promise.all([may('s3:GetObject'), may('s3:GetObjectTagging')]);
   const details: { -readonly [Name in keyof Details]: Details[Name] } = {};
   if (mayRead && record.customerKey === undefined) details.UserMetadata = metadataOf(record);
   const tags = new URLSearchParams(Object.entries(record.tags ?? {})).toString();

@@ -2,7 +2,12 @@
 // errors.
 
 import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
-import type { BucketRecord, ObjectProperties, RetentionRecord } from '../../../contracts/records.ts';
+import type {
+  BucketRecord,
+  ObjectProperties,
+  ObjectRecord,
+  RetentionRecord,
+} from '../../../contracts/records.ts';
 import {
   deniedBecause,
   invalidArgument,
@@ -161,12 +166,12 @@ const NOT_VISIBLE: LockVisibility = { retention: false, legalHold: false };
 export function lockVisibilityOf(
   parts: ServiceParts,
   call: OperationCall,
-  bucket: BucketRecord,
   { Key, VersionId }: KeyRequest,
+  { bucket, record: stored }: { readonly bucket: BucketRecord; readonly record: ObjectRecord },
 ): LockVisibility | Promise<LockVisibility> {
   if (bucket.settings?.objectLock === undefined) return NOT_VISIBLE;
   const may = (action: string): Promise<boolean> =>
-    isAllowedOnKey(parts, call, bucket, { action, Key, VersionId });
+    isAllowedOnKey(parts, call, bucket, { action, Key, VersionId, stored });
   return Promise.all([may('s3:GetObjectRetention'), may('s3:GetObjectLegalHold')]).then(
     ([retention, legalHold]) => ({ retention, legalHold }),
   );

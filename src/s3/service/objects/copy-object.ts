@@ -4,6 +4,7 @@ import { OBJECT_SIZE_HEADER } from '../../../contracts/access-log.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import type { CopyOutcome, CopyRequest } from '../../../objects/multipart-store.ts';
+import type { ObjectPermit } from '../../../objects/object-store.ts';
 import { newObjectAcl } from '../acl/access-lists.ts';
 import { authorizeBucket } from '../access/access.ts';
 import { conditionsOf, quoted } from '../reading/object-reading.ts';
@@ -37,14 +38,16 @@ export function copyObject(parts: ServiceParts): TypedHandler<'CopyObject'> {
     const key = await writeEncryptionOf(parts, call, bucket, request);
     const source = await authorizeCopySource(parts, call, request);
     await requireLockable(parts, call, bucket, lock);
-    if (request.TaggingDirective !== 'REPLACE') {
-      await requireTagCopy(parts, call, source, { bucket, request });
-    }
+    const permit: ObjectPermit = async (stored) => {
+      await source.permit(stored);
+      if (request.TaggingDirective !== 'REPLACE')
+        await requireTagCopy(parts, call, { ...source, stored }, { bucket, request });
+    };
     const { ChecksumAlgorithm: algorithm } = request;
     const copy = definedFields<CopyRequest>({
       bucket,
       key: request.Key,
-      source,
+      source: { ...source, permit },
       customerKey: key.customerKey,
       namesStorage: (request.ServerSideEncryption ?? request.StorageClass) !== undefined ? true : undefined,
       conditions: conditionsOf(request),

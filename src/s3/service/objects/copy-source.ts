@@ -6,6 +6,7 @@ import type { RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
 import { invalidRequest, invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import type { CopySource, SourceRefusal } from '../../../objects/multipart-store.ts';
+import type { ObjectPermit } from '../../../objects/object-store.ts';
 import { authorizeSourceBucket, isAllowedOnKey, noSuchBucket } from '../access/access.ts';
 import { conditionsOf, preconditionFailed } from '../reading/object-reading.ts';
 import { keyErrorOf, sourceKeyOf } from '../encryption/customer-key.ts';
@@ -26,7 +27,7 @@ export async function authorizeCopySource(
   parts: ServiceParts,
   call: OperationCall,
   request: SourceRequest,
-): Promise<CopySource> {
+): Promise<CopySource & { readonly permit: ObjectPermit }> {
   const { bucketName, key, versionId } = parseCopySource(request.CopySource);
   requireKey(key);
   const version = versionOf(versionId);
@@ -43,6 +44,10 @@ export async function authorizeCopySource(
     key,
     ...version,
     conditions,
+    // A copy may look its source up again much later, so each record is judged by the policy of that time.
+    permit: async (record) => {
+      await authorizeSourceBucket(parts, call, attempt, record);
+    },
     admission: call.admission,
     ...sourceKeyOf(request),
     ...kmsPermit(parts, call, { bucketName: bucket.name, key }),
@@ -62,34 +67,27 @@ interface CopyTarget {
 export async function requireTagCopy(
   parts: ServiceParts,
   call: OperationCall,
-  from: CopySource,
+  from: CopySource & { readonly stored: ObjectRecord },
   to: CopyTarget,
 ): Promise<void> {
-  const { bucket, key, versionId } = from;
+  const { bucket, key, versionId, stored } = from;
   const { Tagging: _ignored, ...request } = to.request;
-  let tags: ReadonlyMap<string, string> = new Map();
-  const conditions = { testTags: false };
-  const copiedTags = (): ReadonlyMap<string, string> => {
-    conditions.testTags = true;
-    return tags;
-  };
-  const asked = keepsOwnTags(from, to) ? {} : { copiedTags };
-  const mayWrite = (): Promise<boolean> =>
-    isAllowedOnKey(parts, call, to.bucket, { action: 's3:PutObject', ...request, ...asked });
+  const tags = new Map(Object.entries(stored.tags ?? {}));
+  const asked = keepsOwnTags(from, to) ? {} : { copiedTags: tags };
   const mayTag = async (): Promise<boolean> =>
     (await isAllowedOnKey(parts, call, bucket, {
       action: 's3:GetObjectTagging',
       Key: key,
       VersionId: versionId,
+      stored,
     })) &&
     isAllowedOnKey(parts, call, to.bucket, { action: 's3:PutObjectTagging', Key: request.Key, ...asked });
-  // The source is looked up only if its tags can change the verdict.
-  if ((await mayWrite()) && (await mayTag()) && !conditions.testTags) return;
-  const version = versionId === undefined ? {} : { versionId };
-  const source = await parts.objects.head({ bucket, key, conditions: {}, ...version, recordOnly: true });
-  if (source.kind !== 'found') return;
-  tags = new Map(Object.entries(source.record.tags ?? {}));
-  if (!(await mayWrite()) || (tags.size > 0 && !(await mayTag()))) throw new S3Error('AccessDenied');
+  const mayWrite = await isAllowedOnKey(parts, call, to.bucket, {
+    action: 's3:PutObject',
+    ...request,
+    ...asked,
+  });
+  if (!mayWrite || (tags.size > 0 && !(await mayTag()))) throw new S3Error('AccessDenied');
 }
 
 /** An object that is copied onto itself gets no tag that it does not have, and the request claims none. */

@@ -8,7 +8,14 @@ import { httpTimeMs } from '../../../base/core/time-text.ts';
 import { undefinedOn } from '../../../base/core/errors.ts';
 import type { Conditions, RemoveOutcome, RemoveRequest } from '../../../objects/object-store.ts';
 import { Limiter } from '../../../base/platform/limiter.ts';
-import { authorizeBucket, findBucket, noSuchBucket, refusedKeys } from '../access/access.ts';
+import {
+  authorizeBucket,
+  findBucket,
+  noSuchBucket,
+  permitOf,
+  refusedKeys,
+  type KeyRequest,
+} from '../access/access.ts';
 import { adviceFor } from '../access/access-denied.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { eventCallerOf } from '../event-caller.ts';
@@ -23,17 +30,17 @@ type Deleted = NonNullable<ReplyOf<'DeleteObjects'>['Deleted']>;
 type Removed = Deleted[number];
 type Failed = NonNullable<ReplyOf<'DeleteObjects'>['Errors']>;
 
+const ACTION = 's3:DeleteObject';
+
 export function deleteObjects(parts: ServiceParts): TypedHandler<'DeleteObjects'> {
   return async (request, call) => {
     const bucket = await findBucket(parts, call, request);
     const { requestId } = call.context;
     const { Objects: targets, Quiet: quiet = false } = request.Delete;
-    const keys = targets.map(({ Key, VersionId, ...rest }) => ({
-      Key,
-      VersionId,
-      ...conditionsOfTarget(rest),
-    }));
-    const refused = await refusedKeys(parts, call, bucket, { action: 's3:DeleteObject', keys });
+    const refused = await refusedKeys(parts, call, bucket, {
+      action: ACTION,
+      keys: targets.map(keyRequestOf),
+    });
     // Only one key gets the advice, which keeps the reply small.
     const first = refused.find((refusal) => refusal !== undefined);
     const advice = first && adviceFor(first);
@@ -52,6 +59,7 @@ export function deleteObjects(parts: ServiceParts): TypedHandler<'DeleteObjects'
         bypassGovernance,
         caller,
         isViewCurrent,
+        permit: permitOf(parts, call, bucket, { action: ACTION, request: keyRequestOf(target) }),
         requestId: id,
       });
     };
@@ -80,7 +88,7 @@ async function removeOne(
   target: Target,
   common: Pick<
     RemoveRequest,
-    'bucket' | 'bulk' | 'bypassGovernance' | 'caller' | 'isViewCurrent' | 'requestId'
+    'bucket' | 'bulk' | 'bypassGovernance' | 'caller' | 'isViewCurrent' | 'permit' | 'requestId'
   >,
 ): Promise<Removed | S3Error> {
   try {
@@ -95,6 +103,10 @@ async function removeOne(
   } catch (error) {
     return s3ErrorOf(error);
   }
+}
+
+function keyRequestOf({ Key, VersionId, ...rest }: Target): KeyRequest {
+  return { Key, VersionId, ...conditionsOfTarget(rest) };
 }
 
 function conditionsOfTarget({ ETag, LastModifiedTime, Size }: Omit<Target, 'Key'>): ConditionalRemoval {
@@ -141,7 +153,7 @@ export function deleteObject(parts: ServiceParts): TypedHandler<'DeleteObject'> 
   return async (request, call) => {
     requireKey(request.Key);
     const version = versionOf(request.VersionId);
-    const bucket = await authorizeBucket(parts, call, request, 's3:DeleteObject');
+    const bucket = await authorizeBucket(parts, call, request, ACTION);
     if (call.context.origin?.forcesDeletion === true) await requireNothingRemains(parts, bucket, request);
     const { requestId } = call.context;
     const conditions = removalConditionsOf(request);
@@ -156,6 +168,7 @@ export function deleteObject(parts: ServiceParts): TypedHandler<'DeleteObject'> 
       caller: await eventCallerOf(parts, call),
       requestId,
       isViewCurrent: true,
+      permit: permitOf(parts, call, bucket, { action: ACTION, request }),
       ...replica,
     };
     const outcome = await parts.objects.remove(removal);

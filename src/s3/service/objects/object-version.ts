@@ -4,7 +4,7 @@ import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { BucketRecord, ObjectRecord, RevisedProperty } from '../../../contracts/records.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import type { ReviseRequest } from '../../../objects/object-store.ts';
-import { authorizeBucket } from '../access/access.ts';
+import { authorizeBucket, permitOf } from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
 import { objectLocked } from '../object-lock/object-lock.ts';
 import { absenceErrorOf, readErrorOf, type VersionRequest } from '../reading/object-reading.ts';
@@ -34,6 +34,7 @@ export async function findVersion(
     ...version,
     conditions: {},
     recordOnly: true,
+    permit: permitOf(parts, call, bucket, { action, request }),
   });
   if (outcome.kind !== 'found') throw readErrorOf(outcome, request);
   return { bucket, record: outcome.record };
@@ -58,6 +59,7 @@ export async function reviseVersion(
     ...version,
     change,
     property,
+    permit: permitOf(parts, call, bucket, { action, request }),
     requestId: call.context.requestId,
   };
   const changedAt = await changeOfReplica(parts, call, request);

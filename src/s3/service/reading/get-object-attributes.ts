@@ -2,7 +2,7 @@
 
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { ObjectRecord } from '../../../contracts/records.ts';
-import { authorizeBucket } from '../access/access.ts';
+import { authorizeBucket, permitOf } from '../access/access.ts';
 import { attributeChecksumsOf, partChecksumFieldsOf } from '../objects/checksums.ts';
 import { customerKeyOf } from '../encryption/customer-key.ts';
 import { mayDecrypt } from '../encryption/kms.ts';
@@ -19,7 +19,8 @@ export function getObjectAttributes(parts: ServiceParts): TypedHandler<'GetObjec
   return async (request, call) => {
     requireKey(request.Key);
     const paging = partPagingOf(request);
-    const bucket = await authorizeBucket(parts, call, request, 's3:GetObjectAttributes');
+    const action = 's3:GetObjectAttributes';
+    const bucket = await authorizeBucket(parts, call, request, action);
     const key = customerKeyOf(request);
     const version = versionOf(request.VersionId);
     const outcome = await parts.objects.head({
@@ -27,6 +28,7 @@ export function getObjectAttributes(parts: ServiceParts): TypedHandler<'GetObjec
       key: request.Key,
       ...version,
       conditions: {},
+      permit: permitOf(parts, call, bucket, { action, request }),
       ...key,
     });
     if (outcome.kind !== 'found') throw readErrorOf(outcome, request);

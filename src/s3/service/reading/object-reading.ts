@@ -2,6 +2,7 @@
 // object share its preconditions and errors.
 
 import { partOf } from '../../../objects/read/range-header.ts';
+import { abandon } from '../../../base/core/body.ts';
 import { whenResolved, type MaybePromise } from '../../../base/core/maybe-promise.ts';
 import { isoTimeMs } from '../../../base/core/time-text.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
@@ -16,7 +17,7 @@ import type {
   NotFound,
   ReadRefusal,
 } from '../../../objects/object-store.ts';
-import { authorizeBucket, noSuchBucket } from '../access/access.ts';
+import { authorizeBucket, noSuchBucket, permitOf } from '../access/access.ts';
 import { customerKeyOf, encryptionOf, keyErrorOf } from '../encryption/customer-key.ts';
 import { kmsPermit, mayDecrypt } from '../encryption/kms.ts';
 import { leasedRecordOf } from '../fast-reads/leased-reads.ts';
@@ -48,6 +49,7 @@ function authorizeRead(
       range,
       partNumber,
       leased: leasedRecordOf(call),
+      permit: permitOf(parts, call, bucket, { action: 's3:GetObject', request }),
       admission: call.admission,
       defersBody: call.defersBody,
       conditions: conditionsOf(request),
@@ -214,23 +216,24 @@ export function getObject(parts: ServiceParts): TypedHandler<'GetObject'> {
     request: ReadRequest,
     call: OperationCall,
     question: GetRequest,
-    visibility: LockVisibility,
   ): ReturnType<TypedHandler<'GetObject'>> =>
     parts.objects.get(question).then((outcome) => {
       if (outcome.kind !== 'found') throw readErrorOf(outcome, request);
-      const described = describeFound(outcome, request, { bucket: question.bucket, visibility });
-      const reply = { result: withWholeRange(described, outcome.record, call), body: outcome.body };
-      if (outcome.degradedShards === 0) return reply;
-      return { ...reply, headers: { [DEGRADED_READ_HEADER]: String(outcome.degradedShards) } };
+      const { bucket } = question;
+      const { record, body, degradedShards } = outcome;
+      const lookup = lockVisibilityOf(parts, call, request, { bucket, record });
+      const known =
+        lookup instanceof Promise ? lookup.catch((error: unknown) => abandon(body, error)) : lookup;
+      return whenResolved(known, (visibility) => {
+        const described = describeFound(outcome, request, { bucket, visibility });
+        const reply = { result: withWholeRange(described, record, call), body };
+        if (degradedShards === 0) return reply;
+        return { ...reply, headers: { [DEGRADED_READ_HEADER]: String(degradedShards) } };
+      });
     });
   return (request, call) =>
     Promise.resolve(
-      whenResolved(authorizeRead(parts, call, request), (question) =>
-        // Do this before opening the body, because nothing may fail between that and the reply.
-        whenResolved(lockVisibilityOf(parts, call, question.bucket, request), (visibility) =>
-          read(request, call, question, visibility),
-        ),
-      ),
+      whenResolved(authorizeRead(parts, call, request), (question) => read(request, call, question)),
     );
 }
 
@@ -238,9 +241,9 @@ export function headObject(parts: ServiceParts): TypedHandler<'HeadObject'> {
   return async (request, call) => {
     const question = await authorizeRead(parts, call, request);
     const { bucket } = question;
-    const visibility = await lockVisibilityOf(parts, call, bucket, request);
     const outcome = await parts.objects.head(question);
     if (outcome.kind !== 'found') throw readErrorOf(outcome, request);
+    const visibility = await lockVisibilityOf(parts, call, request, { bucket, record: outcome.record });
     const { ChecksumMode: mode, ...plain } = request;
     const object = { bucketName: bucket.name, key: request.Key };
     const showsChecksums = mode !== undefined && (await mayDecrypt(parts, call, outcome.record, object));
