@@ -57,7 +57,8 @@ interface Decision {
   readonly source: Versioned<ObjectRecord>;
   /** What the commit expects at the new name. */
   readonly expected: Expectation;
-  readonly isBucketUnchanged: () => boolean;
+  /** Whether the bucket is unchanged, and no unread source would replace an object. */
+  readonly holds: () => boolean;
 }
 
 export async function renameObject(context: ObjectContext, request: RenameRequest): Promise<RenameOutcome> {
@@ -96,7 +97,7 @@ async function tryToRename(
   const decision = {
     source,
     expected: unconditional(conditions) ? 'any' : found,
-    isBucketUnchanged,
+    holds: () => isBucketUnchanged() && !check.isDue(source.record),
   } as const;
   return commitMoveWithinQuota(context, request, request.source.key, () =>
     commit(context, request, decision),
@@ -168,7 +169,7 @@ function holdAtDestination(conditions: Conditions, record: ObjectRecord | undefi
 async function commit(
   context: ObjectContext,
   request: RenameRequest,
-  { source, expected, isBucketUnchanged }: Decision,
+  { source, expected, holds }: Decision,
 ): Promise<Attempt> {
   const { metadata } = context;
   const { requestId } = request;
@@ -184,7 +185,7 @@ async function commit(
       revision: source.revision,
       note: withCaller(context, request, undefined),
     },
-    condition: () => isBucketUnchanged() && !countsRemovedNode(context, kept.blobs),
+    condition: () => holds() && !countsRemovedNode(context, kept.blobs),
   });
   if (outcome.kind === 'conflict') return { kind: 'raced' };
   const { revision } = outcome;

@@ -2,6 +2,7 @@
 
 import { hash } from 'node:crypto';
 import { OBJECT_SIZE_HEADER } from '../../contracts/access-log.ts';
+import type { BucketRecord } from '../../contracts/records.ts';
 import { refusedFor, VERSIONED_BUCKET } from '../../contracts/refusal-reasons.ts';
 import {
   invalidSource,
@@ -41,7 +42,9 @@ export function renameOperations(
     const sourceKey = parseRenameSource(request.Bucket, request.RenameSource);
     requireValid(request, sourceKey);
     const ofSource = { ...request, Key: sourceKey };
-    const bucket = await authorizeBucket(parts, call, ofSource, 's3:GetObject');
+    const authorize = async (): Promise<BucketRecord> =>
+      authorizeBucket(parts, call, ofSource, 's3:GetObject');
+    const bucket = await authorize();
     const rename = { bucket, sourceKey, request };
     const outcome = await store({
       bucket,
@@ -51,7 +54,9 @@ export function renameOperations(
       otherReadings: otherReadingsOf(request),
       lostBlanks: lostBlanksOf(request, call.context.origin),
       mayKnowOf: (key) => mayKnowOf(parts, call, bucket, key),
-      permit: (source) => requireRenameAllowed(parts, call, rename, source),
+      // A try may follow a long read, so it is judged by the policy of that time.
+      permit: async (source) =>
+        requireRenameAllowed(parts, call, { ...rename, bucket: await authorize() }, source),
       reader: { admission: call.admission, signal: call.signal, ...parts.rateLimits.copyPacing(call) },
       caller: await eventCallerOf(parts, call),
       requestId: call.context.requestId,

@@ -84,7 +84,7 @@ export class ReplacementCheck {
       reservation?.release();
     }
     this.noteRead(blobs);
-    return true;
+    return isUnchanged();
   }
 
   #unreadOf({ blobs }: ObjectRecord): BlobRecord[] {

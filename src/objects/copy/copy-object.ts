@@ -78,7 +78,7 @@ export async function copyObject(
       if (!hasPassed) return { kind: 'raced' };
     }
     if (await changesWhileLeasesEnd(context, request, source)) return copyBytes();
-    return tryToCopy(context, request, source, computed);
+    return tryToCopy(context, request, source, { computed, check });
   });
 }
 
@@ -108,12 +108,12 @@ async function tryToCopy(
   context: ObjectContext,
   request: CopyRequest,
   source: FoundRecord,
-  computed: ComputedChecksums | undefined,
+  { computed, check }: { readonly computed: ComputedChecksums | undefined; readonly check: ReplacementCheck },
 ): Promise<Attempt> {
   const decision = await checkTarget(context, request, source);
   if (decision.kind === 'refused') return { kind: decision.verdict };
   const record = copyOf(context, request, source.record, computed);
-  const condition = (): boolean => isUnchanged(context, request, source);
+  const condition = (): boolean => isUnchanged(context, request, source) && !check.isDue(source.record);
   const target = { ...request, note: { kind: 'copied' }, condition, shardsNeeded: 'readable' } as const;
   const ending = await tryCommit(context, target, record, decision);
   if (ending.kind !== 'committed') return ending;

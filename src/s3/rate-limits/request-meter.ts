@@ -66,6 +66,8 @@ export class RequestMeter {
   /** By an id that is the same on every node. */
   readonly #payers = new Map<string, Payer>();
   readonly #charged: Charge[] = [];
+  /** A copy may read several sources, which are one transfer. */
+  #hasStarted = false;
 
   constructor(parts: MeterParts, request: MeteredRequest) {
     this.#parts = parts;
@@ -108,7 +110,8 @@ export class RequestMeter {
     let leftBytes = body.lengthBytes;
     let deadlineMs = Infinity;
     return new PacedBytes(body, (bytes) => {
-      if (leftBytes === body.lengthBytes) this.#requireByteBudget();
+      if (!this.#hasStarted) this.#requireByteBudget();
+      this.#hasStarted = true;
       const nowMs = clock.monotonicMs();
       if (leftBytes <= silent.bytes) deadlineMs = Math.min(deadlineMs, nowMs + silent.limitMs);
       const affordableMs = (deadlineMs - nowMs) * (bytes / leftBytes);

@@ -15,6 +15,16 @@ const request = (key, more = {}) => ({
   ...more,
 });
 
+/** Runs `change` before the nodes answer which shards they have. */
+function onFirstStat(change) {
+  const stat = bench.shards.stat.bind(bench.shards);
+  let changing;
+  jest.spyOn(bench.shards, 'stat').mockImplementation(async (...call) => {
+    await (changing ??= change());
+    return stat(...call);
+  });
+}
+
 async function openUpload() {
   const { uploadId } = await bench.multipart.create(request('target', { account: '111122223333' }));
   const part = request('target', { uploadId, number: 1 });
@@ -95,12 +105,7 @@ describe.each(['a copy', 'a completed upload'])('%s', (name) => {
 
 test('a copy starts again if its source is replaced and reclaimed while the nodes are asked', async () => {
   const { source, write } = await WRITES['a copy']();
-  const stat = bench.shards.stat.bind(bench.shards);
-  let replacing;
-  jest.spyOn(bench.shards, 'stat').mockImplementation(async (...call) => {
-    await (replacing ??= bench.put('source', 'new').then(() => losses.lose(source)));
-    return stat(...call);
-  });
+  onFirstStat(() => bench.put('source', 'new').then(() => losses.lose(source)));
   expect(await write()).toMatchObject({ kind: 'copied', record: { size: 3 } });
 });
 
@@ -118,6 +123,12 @@ describe('a copy of a source whose shards exist, but cannot be read to their end
     });
     expect(bench.record('target')).toBe(before);
     expect(bench.shards.openDownloads).toBe(0);
+  });
+
+  test('does not replace an object that has taken the free key meanwhile', async () => {
+    onFirstStat(() => bench.put('new', 'readable'));
+    await expect(copyTo('new')).rejects.toMatchObject({ state: 'unavailable' });
+    expect(bench.record('new').size).toBe(8);
   });
 
   test.each([
@@ -143,7 +154,8 @@ describe('a rename of shards that exist, but cannot be read to their end', () =>
   };
 
   beforeEach(() => {
-    bench.metadata.objects.move = async (to, { record, from }) => {
+    bench.metadata.objects.move = async (to, { record, from, condition }) => {
+      if (!condition()) return { kind: 'conflict' };
       await bench.metadata.objects.remove({ ...to, key: from.key }, '', 'any');
       return bench.metadata.objects.put(to, record, 'any');
     };
@@ -177,6 +189,24 @@ describe('a rename of shards that exist, but cannot be read to their end', () =>
     };
     await expect(rename('target')).rejects.toMatchObject({ state: 'unavailable' });
     expect(bench.record('target')).toBe(before);
+  });
+
+  test('does not replace an object that has taken the free key meanwhile', async () => {
+    breakShards();
+    onFirstStat(() => bench.put('new', 'readable'));
+    await expect(rename('new')).rejects.toMatchObject({ state: 'unavailable' });
+    expect(bench.record('new').size).toBe(8);
+  });
+
+  test('starts again if its source is replaced during the read, and reclaimed afterwards', async () => {
+    const source = bench.record('source');
+    let replacing;
+    async function* thenReplaced({ bytes }) {
+      yield* bytes;
+      await (replacing ??= bench.put('source', 'new').then(() => losses.lose(source)));
+    }
+    const reader = { pace: (body) => ({ ...body, bytes: thenReplaced(body) }) };
+    expect(await rename('target', { reader })).toEqual({ kind: 'renamed', sizeBytes: 3 });
   });
 
   test('changes nothing if its caller has left, and frees its memory', async () => {
@@ -217,15 +247,9 @@ describe('a rename of shards that exist, but cannot be read to their end', () =>
 
 test('a copy replaces nothing with an unreadable source that has appeared during its read', async () => {
   const [{ write }, before] = [await WRITES['a copy'](), bench.record('target')];
-  const stat = bench.shards.stat.bind(bench.shards);
-  let replacing;
-  const replace = async () => {
+  onFirstStat(async () => {
     await bench.put('source', `${TEXT}y`);
     for (const id of [2, 3]) bench.shards.fault(id, { breaksAfterBytes: 50_000 });
-  };
-  jest.spyOn(bench.shards, 'stat').mockImplementation(async (...call) => {
-    await (replacing ??= replace());
-    return stat(...call);
   });
   await expect(write()).rejects.toMatchObject({ code: 'shards-unavailable' });
   expect(bench.record('target')).toBe(before);

@@ -1,8 +1,9 @@
 // Rate limits on three nodes that share their stores and a simulated clock. Reports take 2 ms between nodes.
 
 import { describe, expect, test } from '@jest/globals';
+import { OBJECT_SIZE_HEADER } from '../../../../src/contracts/access-log.ts';
 import { operationNames, operations } from '../../../../src/contracts/operations.ts';
-import { collect } from '../../../../src/base/core/body.ts';
+import { bodyOf, collect } from '../../../../src/base/core/body.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { GatewayLimit } from '../../../../src/s3/rate-limits/gateway-limit.ts';
 import { RateLimiter } from '../../../../src/s3/rate-limits/rate-limiter.ts';
@@ -28,7 +29,7 @@ class Nodes {
   #accounts = new Map();
   #records = new Map();
   #buckets = new MemoryBucketStore();
-  #stores = new ObjectBench();
+  stores = new ObjectBench();
   #metrics = { counter: () => ({ add: (_one, { scope, unit }) => this.refused.push(`${scope} ${unit}`) }) };
   refusals = new Refusals({ clock: this.clock, logger: silentLogger, metrics: this.#metrics });
   all = [1, 2, 3].map((id) => this.#node(id));
@@ -62,7 +63,7 @@ class Nodes {
         void (limit ? this.#accounts.set(account, limit) : this.#accounts.delete(account)),
     };
     const budgets = new SharedBudgets({ connection, self, clock });
-    const { objects, multipart } = this.#stores;
+    const { objects, multipart } = this.stores;
     const rateLimits = new RateLimiter({ table, budgets, refusals, clock });
     const everyAccountPrincipals = new Set([OPERATOR]);
     return new ServiceBench({
@@ -81,7 +82,7 @@ class Nodes {
       const record = await this.#buckets.head(name);
       if (record === undefined) continue;
       this.#records.set(name, record);
-      this.#stores.metadata.heldBuckets.set(name, { record, revision: 1 });
+      this.stores.metadata.heldBuckets.set(name, { record, revision: 1 });
     }
   }
 
@@ -316,6 +317,25 @@ describe('a limit on bytes', () => {
     const { headers } = await nodes.all[1].refusal('GetObject', PHOTO);
     expect(Number(headers['Retry-After'])).toBeGreaterThanOrEqual(9);
     expect(await nodes.answers(1)).toEqual({ ok: 1 });
+  });
+
+  test('does not refuse a copy for its own debt when it has to read a new source', async () => {
+    const nodes = await Nodes.start(BODY.repeat(4));
+    await nodes.limit({ account: ACCOUNT, bytes_per_second: 64 * KIB });
+    const { objects, metadata, signal } = nodes.stores;
+    const put = {
+      bucket: metadata.heldBuckets.get('photos').record,
+      key: 'k',
+      conditions: {},
+      requestId: 'r',
+    };
+    nodes.clock.after(
+      1_000,
+      () => void objects.put({ ...put, headers: {}, meta: {} }, bodyOf(Buffer.from('new')), signal),
+    );
+    const copying = nodes.all[0].ask('CopyObject', { ...copy, ChecksumAlgorithm: 'SHA256' });
+    await nodes.timed(copying);
+    expect((await copying).headers[OBJECT_SIZE_HEADER]).toBe('3');
   });
 
   test("leaves the owner no debt for another account's long copy", async () => {

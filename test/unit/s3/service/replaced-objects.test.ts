@@ -153,6 +153,20 @@ describe('a copy that starts again', () => {
   });
 });
 
+test('a rename that starts again is judged by the policy of that time', async () => {
+  const renameStore = async ({ permit }) => {
+    await permit(await recordOf('cat'));
+    await setPolicy(MAY_LIST);
+    await permit(await recordOf('cat'));
+    return { kind: 'renamed', sizeBytes: 0 };
+  };
+  bench = await benchOn(stores, { renameStore });
+  await setPolicy(allow('s3:*', '*'));
+  await put('public');
+  const renaming = askAsOther('RenameObject', { Bucket, Key: 'dog', RenameSource: 'photos/cat' });
+  expect(await outcomeOf(renaming)).toBe('AccessDenied');
+});
+
 test('a listing does not show the metadata of a private object that replaces a shared one', async () => {
   await setPolicy(MAY_LIST, allow('s3:GetObject', 'cat', SHARED));
   await put('public', { Tagging: 'shared=yes' });
