@@ -15,7 +15,8 @@ import {
   type KmsSecrets,
   type ObjectCipher,
 } from '../../objects/customer-key.ts';
-import { isOfEveryAccount, requireKmsKey } from '../../s3/service/access/access.ts';
+import { isOfEveryAccount } from '../../s3/service/access/access.ts';
+import { requireKmsKey } from '../../s3/service/access/kms-access.ts';
 import { requireRewriteAllowed } from '../../s3/service/access/rewrite-permissions.ts';
 import { writeKeyOf } from '../../s3/service/encryption/customer-key.ts';
 import { kmsPermit } from '../../s3/service/encryption/kms.ts';

@@ -5,7 +5,8 @@
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { OperationCall } from '../../net/bus/rpc/operation.ts';
-import { accessOf, isAllowedOnKey, requireKmsKey } from '../../s3/service/access/access.ts';
+import { accessOf, isAllowedOnKey } from '../../s3/service/access/access.ts';
+import { requireKmsKey } from '../../s3/service/access/kms-access.ts';
 import { requireRewriteAllowed, type Step } from '../../s3/service/access/rewrite-permissions.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
 

@@ -48,7 +48,7 @@ async function removeOnly(context: ObjectContext, request: RemoveRequest): Promi
   const address = addressOf(request);
   const condition = bucketUnchanged(metadata, request.bucket, request.expiry?.isInForce);
   const current = viewedRecord(context, request) ?? (await metadata.objects.get(address));
-  if (request.expiry?.isInForce?.() === false) return { kind: 'conflict' };
+  if (isRuleWithdrawn(request)) return { kind: 'conflict' };
   if (!condition()) return { kind: 'raced' };
   if (current === undefined) return explainAbsence(context, request);
   if (isAnother(request, current)) return { kind: 'conflict' };
@@ -177,8 +177,12 @@ async function verdictOn(
 }
 
 /** Whether the record or the lifecycle rule has changed since the rule expired the object. */
-function isAnother({ expiry }: RemoveRequest, { revision }: { readonly revision: number }): boolean {
-  return expiry !== undefined && (expiry.revision !== revision || expiry.isInForce?.() === false);
+function isAnother(request: RemoveRequest, { revision }: { readonly revision: number }): boolean {
+  return request.expiry !== undefined && (request.expiry.revision !== revision || isRuleWithdrawn(request));
+}
+
+function isRuleWithdrawn({ expiry }: RemoveRequest): boolean {
+  return expiry?.isInForce?.() === false;
 }
 
 function noteOf({ expiry }: RemoveRequest): EventNote | undefined {

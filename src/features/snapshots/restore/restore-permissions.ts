@@ -8,7 +8,8 @@ import type { AclRecord, BucketRecord, ObjectRecord } from '../../../contracts/r
 import { deniedBecause, S3Error } from '../../../contracts/s3-errors.ts';
 import { versionName, type ObjectLocator } from '../../../objects/object-store.ts';
 import type { RestoreKeyRequest } from '../../../objects/restore/restorer.ts';
-import { accessOf, isAllowedOnKey, requireKmsKey } from '../../../s3/service/access/access.ts';
+import { accessOf, isAllowedOnKey } from '../../../s3/service/access/access.ts';
+import { requireKmsKey } from '../../../s3/service/access/kms-access.ts';
 import { refusalOfUpload } from '../../../s3/service/access/put-fields.ts';
 import { requireCustomerKeysAllowed } from '../../../s3/service/encryption/rules.ts';
 import { liveVersion } from '../../../s3/service/snapshot-reads/snapshot-check.ts';

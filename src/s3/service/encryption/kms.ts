@@ -7,12 +7,8 @@ import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { BucketRecord, KmsUse } from '../../../contracts/records.ts';
 import { deniedBecause, invalidArgument, isS3Error } from '../../../contracts/s3-errors.ts';
 import type { CustomerKey } from '../../../objects/customer-key.ts';
-import {
-  isOfEveryAccount,
-  requireKmsKey,
-  signatureRequiredError,
-  type KmsAccessRequest,
-} from '../access/access.ts';
+import { isOfEveryAccount } from '../access/access.ts';
+import { requireKmsKey, signatureRequiredError, type KmsAccessRequest } from '../access/kms-access.ts';
 import type { ServiceParts } from '../handler.ts';
 import { requestedKmsKey } from './rules.ts';
 import { writeKeyOf, type EncryptionFields } from './customer-key.ts';

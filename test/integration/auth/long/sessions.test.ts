@@ -19,7 +19,7 @@ import { ConfiguredCredentials } from '../../../../src/auth/credentials.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
-import { requireKmsKey } from '../../../../src/s3/service/access/access.ts';
+import { requireKmsKey } from '../../../../src/s3/service/access/kms-access.ts';
 import { AccessBench, outcomeOf } from '../../../support/access-bench.ts';
 import { awsSigner } from '../../../support/aws-signer.ts';
 import { MetadataPlanes } from '../../../support/metadata-planes.ts';
