@@ -17,7 +17,7 @@ import type { Condition } from './policy/condition.ts';
 import type { Policy } from './policy/document.ts';
 import { policyForPrefix } from './policy/prefix-policy.ts';
 import { isPublicStatement } from './policy/public-policy.ts';
-import { namesAction, type Statement } from './policy/statement.ts';
+import { keysOf, namesAction, type Statement } from './policy/statement.ts';
 
 export interface SnapshotRequest extends AccessRequest {
   readonly bucket: OwnedBucket & { readonly deleted?: DeletedSource | undefined };
@@ -47,9 +47,7 @@ export function isFinalAction(action: string): boolean {
 export function dependsOnObject(request: SnapshotRequest): boolean {
   return (
     request.access.aclsEnabled ||
-    policiesOf(request).some(({ statements }) =>
-      statements.some(({ conditions }) => conditions.some(({ key }) => isOfObject(key))),
-    )
+    policiesOf(request).some(({ statements }) => statements.flatMap(keysOf).some(isOfObject))
   );
 }
 
@@ -145,11 +143,16 @@ function withUnknownObject(request: SnapshotRequest): SnapshotRequest {
 }
 
 function withoutTags(statement: Statement): readonly Statement[] {
+  if (!keysOf(statement).some(needsStoredObject)) return [statement];
+  if (statement.effect !== 'Deny') return [];
   const conditions = statement.conditions.filter(
     ({ key, variables }) => ![key, ...variables].some(needsStoredObject),
   );
-  if (conditions.length === statement.conditions.length) return [statement];
-  return statement.effect === 'Deny' ? [{ ...statement, conditions }] : [];
+  const hasTaggedResource = keysOf({ ...statement, conditions }).some(needsStoredObject);
+  // A NotResource without entries matches every resource.
+  return [
+    { ...statement, conditions, ...(hasTaggedResource && { resources: { inverted: true, entries: [] } }) },
+  ];
 }
 
 function wildcardRefusal(request: SnapshotRequest): Refusal | undefined {

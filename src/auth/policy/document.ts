@@ -18,7 +18,7 @@ import { compileCondition, parseOperator, type Condition, type ConditionText } f
 import { parseIpRange } from '../../base/core/ip-range.ts';
 import { Pattern } from './pattern.ts';
 import { Principals, type PrincipalAliases } from './principal.ts';
-import { reachOfStatement, type Matcher, type PolicyRequest, type Statement } from './statement.ts';
+import { keysOf, reachOfStatement, type Matcher, type PolicyRequest, type Statement } from './statement.ts';
 import { anyFields, isObject, parsed } from '../../contracts/stored-fields.ts';
 
 /** A policy's verdict on a request. `allow-account` delegates the decision to the caller's account. */
@@ -144,11 +144,8 @@ function endpointStatement(statement: Json, variables: boolean): Statement {
   if (list?.namesOnlyAccounts !== true)
     throw new PolicyProblem('Principal must be "*" or accounts. Name users and roles with aws:PrincipalArn.');
   const compiled = identityStatement(rest, variables);
-  const { conditions, resources } = compiled;
-  const keys = [
-    ...conditions.map(({ key }) => key),
-    ...[...conditions, ...resources.entries].flatMap((one) => one.variables ?? []),
-  ];
+  const { conditions } = compiled;
+  const keys = keysOf(compiled);
   // The callers of an endpoint are Spinifex's, whose tags the store does not know.
   if (compiled.unsupported || keys.some(isChosenKey) || conditions.some(({ wanted }) => wanted.length === 0))
     throw new PolicyProblem('A statement has an unsupported element, condition, variable or value.');
@@ -156,8 +153,7 @@ function endpointStatement(statement: Json, variables: boolean): Statement {
 }
 
 function policyOf(statements: readonly Statement[]): Policy {
-  const conditions = statements.flatMap((statement) => statement.conditions);
-  return { statements, needsStoredObject: conditions.some(({ key }) => needsStoredObject(key)) };
+  return { statements, needsStoredObject: statements.flatMap(keysOf).some(needsStoredObject) };
 }
 
 export function openDocument(text: string): { version: string; statements: readonly Json[] } {

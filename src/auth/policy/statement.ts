@@ -98,6 +98,14 @@ function appliesAtAddress(
   );
 }
 
+/** The condition keys that a statement reads, also as variables. */
+export function keysOf({ conditions, resources }: Statement): readonly string[] {
+  return [
+    ...conditions.map(({ key }) => key),
+    ...[...conditions, ...resources.entries].flatMap((one) => one.variables ?? []),
+  ];
+}
+
 function dependsOnAddress({ conditions, resources }: Statement): boolean {
   return (
     conditions.some(readsAddress) ||

@@ -4,6 +4,7 @@
 //
 // Each node deletes the shards later, from the reclaim queue of its view.
 
+import { NULL_VERSION } from '../../base/core/ids.ts';
 import type { Versioned } from '../../metadata/records/commits.ts';
 import { bucketUnchanged } from './bucket-condition.ts';
 import { withCaller } from './commit-note.ts';
@@ -128,9 +129,23 @@ async function decideMarker(
   const current = await context.metadata.objects.get(addressOf(request));
   if (current === undefined)
     return expiry === undefined ? checkPreconditionsOn(conditions, current) : { kind: 'conflict' };
-  await request.permit?.(current.record);
+  await permitMarker(context, request, current.record);
   const isKept = expiry !== undefined && (await verdictOn(context, request, current.record)) !== 'free';
   return isKept || isAnother(request, current) ? { kind: 'conflict' } : judgeFound(conditions, current);
+}
+
+/** While versioning is suspended, a marker also destroys an archived null version. */
+async function permitMarker(
+  context: ObjectContext,
+  request: RemoveRequest,
+  current: ObjectRecord,
+): Promise<void> {
+  const { permit, bucket } = request;
+  if (permit === undefined) return;
+  await permit(current);
+  if (versioningOf(context, bucket) !== 'Suspended') return;
+  const archived = await context.metadata.versions.get({ ...addressOf(request), version: NULL_VERSION });
+  if (archived !== undefined && isLive(archived.record)) await permit(archived.record);
 }
 
 /** AWS: no condition holds for a delete marker. */

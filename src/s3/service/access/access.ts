@@ -14,7 +14,8 @@
 //     therefore allow both names.
 //  8. No grant opens the buckets of an account that Spinifex has closed or removed.
 //  9. A verdict that depends on the tags or the ACL of an object holds only for that record. The handler
-//     passes `permitOf` to the store, which repeats the check with the record that it uses.
+//     passes `permitOf` to the store, which repeats the check with the record that it uses. The
+//     exceptions are the permissions to replicate, and the read permission for the ETag condition of a write.
 
 import type { CallContext, OperationCall } from '../../../net/bus/rpc/operation.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
@@ -187,16 +188,31 @@ export interface KeyCheck extends KeyRequest {
 /** The calls for which a check has looked up an object. */
 const dependOnObjects = new WeakSet<OperationCall>();
 
+interface PassedCheck {
+  readonly action: string;
+  readonly request: KeyRequest;
+  /** The caller was also allowed to bypass GOVERNANCE retention. */
+  readonly bypassGovernance?: boolean | undefined;
+}
+
 /** Repeats a check that has passed, for another record. Undefined if no verdict has depended on one. */
 export function permitOf(
   parts: ServiceParts,
   call: OperationCall,
   bucket: BucketRecord,
-  { action, request }: { readonly action: string; readonly request: KeyRequest },
+  { action, request, bypassGovernance }: PassedCheck,
 ): ObjectPermit | undefined {
   if (!dependOnObjects.has(call)) return undefined;
   return async (stored) => {
-    const refusal = await refusalOnKey(parts, call, bucket, { ...request, action, stored });
+    const { Key, VersionId } = request;
+    let refusal = await refusalOnKey(parts, call, bucket, { ...request, action, stored });
+    if (bypassGovernance === true && stored.retention?.mode === 'GOVERNANCE')
+      refusal ??= await refusalOnKey(parts, call, bucket, {
+        Key,
+        VersionId,
+        action: 's3:BypassGovernanceRetention',
+        stored,
+      });
     if (refusal !== undefined) throw accessDenied(refusal);
   };
 }
@@ -433,8 +449,8 @@ async function firstRefusal(
 }
 
 /**
- * Repeats the check with the stored object. If there is none, a caller who may list the bucket may read, and
- * receives the 404 later. Other actions can have an effect without an object, such as a delete marker.
+ * Repeats the check with the stored object. If there is none, a caller who may list the bucket is allowed an
+ * action that then has no effect, and receives the 404 or 204 later.
  */
 async function refusalOfObject(
   parts: ServiceParts,
@@ -444,11 +460,15 @@ async function refusalOfObject(
   const object = question.stored ?? (await storedObject(parts, call, question));
   const asked = questionOf(parts, call, question, object);
   if (authorize(asked) === 'allow') return undefined;
-  const endsIn404 = object === undefined && question.action.startsWith('s3:Get');
-  if (!endsIn404 || endpointVerdict(asked) !== 'allow') return asked;
+  if (object !== undefined || !needsAnObject(question) || endpointVerdict(asked) !== 'allow') return asked;
   const request = { ...question.request, Prefix: question.request['Key'] };
   const listing = questionOf(parts, call, { ...question, action: 's3:ListBucket', request }, undefined);
   return authorize(listing) === 'allow' ? undefined : listing;
+}
+
+/** With versioning, a deletion adds or removes a delete marker. */
+function needsAnObject({ action, bucket }: Question): boolean {
+  return action.startsWith('s3:Get') || (action.startsWith('s3:Delete') && bucket.versioning === undefined);
 }
 
 async function storedObject(

@@ -28,12 +28,16 @@ interface Rewrite {
 export async function requireRewriteAllowed(
   parts: ServiceParts,
   call: OperationCall,
-  { bucket, record: { acl: storedAcl, ...record }, sourceKey, upload, steps = [] }: Rewrite,
+  { bucket, record: source, sourceKey, upload, steps = [] }: Rewrite,
 ): Promise<void> {
+  const { acl: storedAcl, ...record } = source;
   const { aclsEnabled, block } = accessOf(parts, bucket);
   const acl = aclsEnabled ? storedAcl : undefined;
   const refusalOf = (step: Step): ReturnType<typeof refusalOnKey> =>
-    refusalOnKey(parts, { ...call, operation: step.action.slice('s3:'.length) }, bucket, step);
+    refusalOnKey(parts, { ...call, operation: step.action.slice('s3:'.length) }, bucket, {
+      ...step,
+      stored: step.Key === sourceKey ? source : undefined,
+    });
   let refusal = await refusalOf({ action: 's3:GetObject', Key: sourceKey });
   refusal ??= await refusalOfUpload(
     parts,

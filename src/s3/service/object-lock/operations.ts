@@ -48,7 +48,8 @@ export const objectLockOperations = (parts: ServiceParts) => ({
         earliestRetentionMs(parts, request.ReplicaModified),
       );
       const bypass = await bypassesGovernance(parts, call, bucket, request);
-      await reviseVersion(parts, call, { request, action, bucket, property: 'retention' }, (now, version) => {
+      const target = { request, action, bucket, property: 'retention', bypassGovernance: bypass } as const;
+      await reviseVersion(parts, call, target, (now, version) => {
         if (!mayRetain(version, retention, { time: parts.time, bypass }))
           return isSupersededReplicaChange(now, retention, request) ? now : undefined;
         const { retention: _replaced, ...others } = now;

@@ -1,7 +1,9 @@
 // Handles CopyObject, which creates an object from the data of another.
 
+import { isDeepStrictEqual } from 'node:util';
 import { OBJECT_SIZE_HEADER } from '../../../contracts/access-log.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
+import type { ObjectRecord } from '../../../contracts/records.ts';
 import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import type { CopyOutcome, CopyRequest } from '../../../objects/multipart-store.ts';
 import type { ObjectPermit } from '../../../objects/object-store.ts';
@@ -38,10 +40,14 @@ export function copyObject(parts: ServiceParts): TypedHandler<'CopyObject'> {
     const key = await writeEncryptionOf(parts, call, bucket, request);
     const source = await authorizeCopySource(parts, call, request);
     await requireLockable(parts, call, bucket, lock);
+    let permitted: ObjectRecord | undefined;
     const permit: ObjectPermit = async (stored) => {
+      // A credential may expire while the copy reads its source.
+      if (isDeepStrictEqual(stored, permitted)) return;
       await source.permit(stored);
       if (request.TaggingDirective !== 'REPLACE')
         await requireTagCopy(parts, call, { ...source, stored }, { bucket, request });
+      permitted = stored;
     };
     const { ChecksumAlgorithm: algorithm } = request;
     const copy = definedFields<CopyRequest>({

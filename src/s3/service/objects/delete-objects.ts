@@ -59,7 +59,11 @@ export function deleteObjects(parts: ServiceParts): TypedHandler<'DeleteObjects'
         bypassGovernance,
         caller,
         isViewCurrent,
-        permit: permitOf(parts, call, bucket, { action: ACTION, request: keyRequestOf(target) }),
+        permit: permitOf(parts, call, bucket, {
+          action: ACTION,
+          request: keyRequestOf(target),
+          bypassGovernance,
+        }),
         requestId: id,
       });
     };
@@ -168,7 +172,7 @@ export function deleteObject(parts: ServiceParts): TypedHandler<'DeleteObject'> 
       caller: await eventCallerOf(parts, call),
       requestId,
       isViewCurrent: true,
-      permit: permitOf(parts, call, bucket, { action: ACTION, request }),
+      permit: permitOf(parts, call, bucket, { action: ACTION, request, bypassGovernance }),
       ...replica,
     };
     const outcome = await parts.objects.remove(removal);

@@ -17,6 +17,7 @@ interface ObjectTarget {
   readonly action: string;
   /** Set if the caller has already been authorized for this action. */
   readonly bucket?: BucketRecord;
+  readonly bypassGovernance?: boolean;
 }
 
 /** Authorizes the request and reads the record of its version, which needs no customer key. */
@@ -47,7 +48,13 @@ export async function findVersion(
 export async function reviseVersion(
   parts: ServiceParts,
   call: OperationCall,
-  { request, action, bucket: authorized, property }: ObjectTarget & { readonly property: RevisedProperty },
+  {
+    request,
+    action,
+    bucket: authorized,
+    property,
+    bypassGovernance,
+  }: ObjectTarget & { readonly property: RevisedProperty },
   change: ReviseRequest['change'],
 ): Promise<{ VersionId?: string }> {
   requireKey(request.Key);
@@ -59,7 +66,7 @@ export async function reviseVersion(
     ...version,
     change,
     property,
-    permit: permitOf(parts, call, bucket, { action, request }),
+    permit: permitOf(parts, call, bucket, { action, request, bypassGovernance }),
     requestId: call.context.requestId,
   };
   const changedAt = await changeOfReplica(parts, call, request);

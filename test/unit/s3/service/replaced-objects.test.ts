@@ -153,6 +153,42 @@ describe('a copy that starts again', () => {
   });
 });
 
+test('a copy of an unchanged source ends although its credential expires during the read', async () => {
+  await put('public');
+  const identityOf = bench.parts.identities.identityOf;
+  jest
+    .spyOn(bench.parts.identities, 'identityOf')
+    .mockImplementation((...call) => (stores.shards.reads.length > 0 ? 'suspended' : identityOf(...call)));
+  expect(await outcomeOf(bench.ask('CopyObject', { ...COPY, ChecksumAlgorithm: 'SHA256' }))).toBe('ok');
+  expect(stores.shards.reads).not.toEqual([]);
+});
+
+test.each([
+  ['a condition', { Condition: { DateLessThan: { 'aws:CurrentTime': '${s3:ExistingObjectTag/until}' } } }],
+  ['a resource', { Resource: 'arn:aws:s3:::photos/${s3:ExistingObjectTag/name}' }],
+])('a Deny applies if it has a tag only as a variable in %s', async (_where, fields) => {
+  await setPolicy(allow('s3:GetObject', '*'), { ...allow('s3:GetObject', '*'), Effect: 'Deny', ...fields });
+  await put('secret', { Tagging: 'until=2999-01-01&name=cat' });
+  expect(await outcomeOf(askAsOther('GetObject', CAT))).toBe('AccessDenied');
+  await put('public', { Tagging: 'until=2000-01-01&name=dog' });
+  expect(await outcomeOf(askAsOther('GetObject', CAT))).toBe('ok');
+});
+
+test('a rename judges the record that it has read, even if the key is free by now', async () => {
+  const renameStore = async ({ permit }) => {
+    const record = await recordOf('cat');
+    await bench.ask('DeleteObject', CAT);
+    await permit(record);
+    return { kind: 'precondition-failed', of: 'source' };
+  };
+  bench = await benchOn(stores, { renameStore });
+  const isSecret = { StringEquals: { 's3:ExistingObjectTag/class': 'secret' } };
+  await setPolicy(allow('s3:*', '*'), { ...allow('s3:GetObject', 'cat', isSecret), Effect: 'Deny' });
+  afterLookup(() => put('secret', { Tagging: 'class=secret' }));
+  const renaming = askAsOther('RenameObject', { Bucket, Key: 'dog', RenameSource: 'photos/cat' });
+  expect(await outcomeOf(renaming)).toBe('AccessDenied');
+});
+
 test('a rename that starts again is judged by the policy of that time', async () => {
   const renameStore = async ({ permit }) => {
     await permit(await recordOf('cat'));
@@ -187,6 +223,41 @@ describe('in a versioned bucket', () => {
     expect(await recordOf('cat')).toMatchObject({ meta: { plan: 'secret' } });
   });
 
+  test('a delete marker does not destroy an older null version that the caller may not delete', async () => {
+    const suspend = () =>
+      changeBucket('PutBucketVersioning', { VersioningConfiguration: { Status: 'Suspended' } });
+    await setPolicy(allow('s3:DeleteObject', 'cat', SHARED));
+    await suspend();
+    await putSecret();
+    await changeBucket('PutBucketVersioning', { VersioningConfiguration: { Status: 'Enabled' } });
+    await put('public', { Tagging: 'shared=yes' });
+    await suspend();
+    expect(await outcomeOf(askAsOther('DeleteObject', CAT))).toBe('AccessDenied');
+    expect((await bench.ask('HeadObject', { ...CAT, VersionId: 'null' })).result.Metadata.plan).toBe(
+      'secret',
+    );
+  });
+
+  test('the right to bypass a retention does not pass to a newer version', async () => {
+    const ObjectLockConfiguration = { ObjectLockEnabled: 'Enabled' };
+    await changeBucket('PutObjectLockConfiguration', { ObjectLockConfiguration });
+    await setPolicy(
+      allow('s3:PutObjectRetention', 'cat'),
+      allow('s3:BypassGovernanceRetention', 'cat', SHARED),
+    );
+    const ObjectLockRetainUntilDate = new Date(Date.now() + 86_400_000).toISOString();
+    const lock = { ObjectLockMode: 'GOVERNANCE', ObjectLockRetainUntilDate, ChecksumAlgorithm: 'CRC32' };
+    await put('temporary', { ...lock, Tagging: 'shared=yes' });
+    afterLookup(() => put('kept', lock), 1);
+    const lifting = askAsOther('PutObjectRetention', {
+      ...CAT,
+      Retention: {},
+      BypassGovernanceRetention: true,
+    });
+    expect(await outcomeOf(lifting)).toBe('AccessDenied');
+    expect((await recordOf('cat')).retention.mode).toBe('GOVERNANCE');
+  });
+
   test.each(['GetObject', 'HeadObject'])('%s shows a lock only by the tags of its object', async (name) => {
     const ObjectLockConfiguration = { ObjectLockEnabled: 'Enabled' };
     await changeBucket('PutObjectLockConfiguration', { ObjectLockConfiguration });
@@ -212,6 +283,10 @@ describe('a caller who may list, in a bucket whose policy tests tags,', () => {
 
   test('learns that a key does not exist', async () => {
     expect(await outcomeOf(askAsOther('GetObject', CAT))).toBe('NoSuchKey');
+  });
+
+  test('may delete an absent key if that has no effect', async () => {
+    expect(await outcomeOf(askAsOther('DeleteObject', CAT))).toBe('ok');
   });
 
   test('neither adds nor removes a delete marker', async () => {
