@@ -328,8 +328,9 @@ function ownerMay(decision: Decision, isRoot: boolean): boolean {
 
 /** Whether the ACL that governs the action grants it. */
 function listGrants(decision: Decision): boolean {
-  const { access, object, action, caller } = decision;
-  if (!access.aclsEnabled) return false;
+  const { access, object, action, caller, own } = decision;
+  // As on AWS, WRITE lets only the bucket's owner destroy a version.
+  if (!access.aclsEnabled || (action === 's3:deleteobjectversion' && !own)) return false;
   // The creator of an object owns it, and may set its ACL.
   if (object === 'new' && CREATION_EXTRAS.has(action)) return grantedBy(access.acl, 'WRITE', decision);
   const ofObject = objectPermissionFor(action);

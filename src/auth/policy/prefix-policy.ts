@@ -38,10 +38,12 @@ function mayDenyOne({ inverted, entries }: Matcher, scope: ResourcePrefix): bool
   return entries.some(({ withoutSlash }) => withoutSlash?.couldBegin(scope.prefix) === true);
 }
 
-function coversAll({ inverted, entries }: Matcher, { prefix, values }: ResourcePrefix): boolean {
+function coversAll({ inverted, entries }: Matcher, { prefix, values, varies }: ResourcePrefix): boolean {
   return inverted
     ? !entries.some((entry) => entry.couldBegin(prefix))
-    : entries.some((entry) => entry.matchesAllBeginning(prefix, values));
+    : entries.some(
+        (entry) => entry.variables?.some(varies) !== true && entry.matchesAllBeginning(prefix, values),
+      );
 }
 
 /** A condition reads its own key and the variables in its values. */

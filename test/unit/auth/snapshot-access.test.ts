@@ -1,9 +1,9 @@
-// Which policies allow the snapshot actions that cannot be undone.
+// Which policies allow the snapshot actions that cannot be undone, and reads that depend on tags.
 
 import { describe, expect, test } from '@jest/globals';
 import { compileBucketAccess } from '../../../src/auth/bucket-access.ts';
 import { parseIdentityPolicy } from '../../../src/auth/policy/document.ts';
-import { snapshotRefusal } from '../../../src/auth/snapshot-access.ts';
+import { dependsOnObject, snapshotRefusal } from '../../../src/auth/snapshot-access.ts';
 
 const ACCOUNT = '123456789012';
 const ARN = 'arn:aws:s3:::photos';
@@ -50,4 +50,24 @@ describe.each(['s3:SnapshotDelete', 's3:SnapshotLock'])('%s', (action) => {
   ])('is refused if %s', (_name, policies) => {
     expect(isAllowed(action, policies)).toBe(false);
   });
+});
+
+test.each([
+  ['a condition', { Condition: { StringEquals: { 'aws:username': '${s3:ExistingObjectTag/banned}' } } }],
+  ['a resource', { Resource: `${ARN}/\${s3:ExistingObjectTag/closed}` }],
+])('a Deny with a tag as a variable in %s needs the object, and holds once that is gone', (_where, more) => {
+  const Statement = [ALL, { Effect: 'Deny', Action: 's3:GetObject', ...more }].map((one) => ({
+    Resource: '*',
+    ...one,
+  }));
+  const request = {
+    ...{ action: 's3:GetObject', key: 'cat', object: {}, values: () => undefined },
+    caller: { accountId: ACCOUNT, arns: [`arn:aws:iam::${ACCOUNT}:user/app`], actsAsAccount: false },
+    identity: [parseIdentityPolicy(JSON.stringify({ Version: '2012-10-17', Statement }))],
+    bucket: { name: 'photos', account: ACCOUNT, public: false },
+    access: compileBucketAccess('photos', {}),
+  };
+  expect(dependsOnObject(request)).toBe(true);
+  expect(snapshotRefusal(request, { isObjectGone: false })).toBeUndefined();
+  expect(snapshotRefusal(request, { isObjectGone: true })).toBeDefined();
 });

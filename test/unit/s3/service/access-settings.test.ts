@@ -406,6 +406,15 @@ describe('access control lists', () => {
       expect(await ownerListed()).toEqual({ ID: ACCOUNT, DisplayName: ACCOUNT });
     });
 
+    test('WRITE of a bucket lets only its owner delete a version', async () => {
+      await bench.ask('PutBucketAcl', { Bucket, ACL: 'public-read-write' });
+      const version = { ...CAT, VersionId: 'null' };
+      for (const caller of [OTHER, ANONYMOUS])
+        expect(await bench.refusalCode('DeleteObject', version, caller)).toBe('AccessDenied');
+      await expect(bench.ask('DeleteObject', version)).resolves.toBeDefined();
+      await expect(bench.ask('DeleteObject', CAT, OTHER)).resolves.toBeDefined();
+    });
+
     test('READ of a bucket is not enough to copy an object out of it', async () => {
       await bench.ask('PutBucketAcl', { Bucket, ACL: 'public-read-write' });
       const copy = { Bucket, Key: 'mine', CopySource: 'photos/cat' };

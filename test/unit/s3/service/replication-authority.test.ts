@@ -283,12 +283,14 @@ describe('the installer of a rule', () => {
     Destination: { Bucket: 'arn:aws:s3:::there', EncryptionConfiguration: { ReplicaKmsKeyID: 'alias/k' } },
   };
   const oneKey = `arn:aws:kms:${REGION}:${ACCOUNT}:key/1`;
+  const byTag = "arn:aws:s3:::photos/${s3:ExistingObjectTag/scope, ''}*";
   const butSecret = { Resource: undefined, NotResource: 'arn:aws:s3:::photos/secret/*' };
 
   test.each([
     ['can read nothing', [], {}, 'AccessDenied'],
     ['cannot read old versions', [allow('s3:GetObject')], {}, 'AccessDenied'],
     ['can read the bucket', [allow('s3:Get*', OBJECTS)], {}, 'ok'],
+    ['can read keys that a tag names', [allow('s3:Get*', byTag)], {}, 'AccessDenied'],
     ['can read a prefix only', [allow('s3:Get*', 'arn:aws:s3:::photos/a/*')], under('a'), 'AccessDenied'],
     ['can read the prefix', [allow('s3:Get*', 'arn:aws:s3:::photos/a/*')], under('a/b'), 'ok'],
     [
