@@ -95,11 +95,7 @@ const WRITES_AND_READS: Bugs = {
   'lost-reply-is-conflict': [failedPutAs("{ kind: 'conflict' }")],
   // A copy that commits late does not check that its source is unchanged.
   'late-copy-ignores-source': [
-    [
-      'src/objects/copy/copy-object.ts',
-      'boolean => isUnchanged(context, request, source);',
-      'boolean => true;',
-    ],
+    ['src/objects/copy/copy-object.ts', 'boolean => isUnchanged(context, request, source) &&', 'boolean =>'],
   ],
   // A record is read from the local view without a barrier.
   'read-from-lagging-view': [
