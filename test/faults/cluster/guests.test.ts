@@ -134,23 +134,25 @@ describe('three nodes', () => {
   });
 
   test('the other nodes serve what a damaged view cannot', async () => {
-    let earlierLog = '';
-    const laterLog = async () => (await cluster.log(1)).slice(earlierLog.length);
-    // The request that finds the damage may get a 500, which clients repeat. Earlier lines of the log do not
-    // show that the node has found this damage.
+    // The request that finds the damage may get a 500, which clients repeat. The log cannot show that it was
+    // found, because it omits a warning that repeats.
     await until(async () => {
-      earlierLog = await cluster.log(1);
       const file = await open(join(cluster.directory, 'node-1/view', VIEW_FILE), 'r+');
       const bytes = await file.readFile();
       for (let at = bytes.indexOf(READ_KEY_END); at >= 0; at = bytes.indexOf(READ_KEY_END, at + 1))
         await file.write('c', at);
       await file.close();
       await wire.send({ method: 'PUT', path: '/volume/chunk', body: Buffer.alloc(1) });
-      return untilValue(laterLog, (log) => log.includes('this node cannot serve requests'), 2_000);
+      return untilValue(
+        () => probe('/-/readyz'),
+        (answer) => /^503 .*view/.test(answer),
+        2_000,
+      );
     });
     volume.start(READERS);
 
-    await until(async () => (await laterLog()).includes('Replaced the damaged metadata view'));
+    await untilProbed('200');
+    await until(async () => (await cluster.log(1)).includes('Replaced the damaged metadata view'));
 
     await untilServed();
     expect(volume.failedAttempts).toBe(0);
