@@ -100,6 +100,17 @@ async function authorizeRename({ objects }, { bucket, source, permit }) {
   return { kind: 'conflict' };
 }
 
+/** Its stores lack the objects of `objects`, so a copy of one fails, but only after it was authorized. */
+function multipartBeside(objects) {
+  const { multipart } = new ObjectBench();
+  const copy = async (request, signal) => {
+    const found = await objects.head({ ...request.source, conditions: {} });
+    if (found.kind === 'found') await request.source.permit(found.record);
+    return multipart.copy(request, signal);
+  };
+  return { ...multipart, copy };
+}
+
 /** The handlers that a node and its features add to the S3 service. Other admin operations are refused. */
 function otherHandlers(parts) {
   const noSts = {
@@ -217,7 +228,7 @@ export class ServiceBench {
       ...UNRESTRICTED,
       ...WITHOUT_NODE,
       objects: this.objects,
-      multipart: new ObjectBench().multipart,
+      multipart: multipartBeside(this.objects),
       buckets: this.buckets,
       identities: {
         identityOf: (_account, arn) => {
