@@ -17,7 +17,7 @@ import type { Condition } from './policy/condition.ts';
 import type { Policy } from './policy/document.ts';
 import { policyForPrefix } from './policy/prefix-policy.ts';
 import { isPublicStatement } from './policy/public-policy.ts';
-import { keysOf, namesAction, type Statement } from './policy/statement.ts';
+import { ANY_RESOURCE, keysOf, namesAction, type Statement } from './policy/statement.ts';
 
 export interface SnapshotRequest extends AccessRequest {
   readonly bucket: OwnedBucket & { readonly deleted?: DeletedSource | undefined };
@@ -149,10 +149,7 @@ function withoutTags(statement: Statement): readonly Statement[] {
     ({ key, variables }) => ![key, ...variables].some(needsStoredObject),
   );
   const hasTaggedResource = keysOf({ ...statement, conditions }).some(needsStoredObject);
-  // A NotResource without entries matches every resource.
-  return [
-    { ...statement, conditions, ...(hasTaggedResource && { resources: { inverted: true, entries: [] } }) },
-  ];
+  return [{ ...statement, conditions, ...(hasTaggedResource && { resources: ANY_RESOURCE }) }];
 }
 
 function wildcardRefusal(request: SnapshotRequest): Refusal | undefined {

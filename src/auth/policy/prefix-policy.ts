@@ -7,7 +7,7 @@
 import type { Condition } from './condition.ts';
 import type { Policy } from './document.ts';
 import { SENT_RESOURCES, type RequestValues } from './pattern.ts';
-import type { Matcher, Statement } from './statement.ts';
+import { ANY_RESOURCE, type Matcher, type Statement } from './statement.ts';
 
 export interface ResourcePrefix {
   /** The start of an ARN, such as `arn:aws:s3:::photos/2026/`. */
@@ -16,8 +16,6 @@ export interface ResourcePrefix {
   /** Whether the value of a condition key can differ between the resources. */
   readonly varies: (key: string) => boolean;
 }
-
-const ANY_RESOURCE: Matcher = { inverted: true, entries: [] };
 
 /** The statements of the result match any resource, so it can be evaluated for the prefix itself. */
 export function policyForPrefix(policy: Policy, scope: ResourcePrefix): Policy {

@@ -22,7 +22,7 @@ import { Pattern, type RequestValue, type RequestValues } from './pattern.ts';
 import { Principals } from './principal.ts';
 import { withBothReadings } from './question-marks.ts';
 import { openSpinifexDocument } from './spinifex-document.ts';
-import type { Matcher, Statement } from './statement.ts';
+import { ANY_RESOURCE, type Statement } from './statement.ts';
 import { storeActions } from './store-requests.ts';
 
 const STRINGS = /^String/;
@@ -55,7 +55,6 @@ const LIST_BUCKET = 's3:listbucket';
 const NO_VALUES: RequestValues = () => undefined;
 const literal = (text: string): Pattern => new Pattern(text, { wildcards: false, variables: false });
 const ACTIONS = new Map(storeActions('Deny').map((action) => [action, literal(action)]));
-const EVERY_RESOURCE: Matcher = { inverted: true, entries: [] };
 
 /** Throws PolicyProblem only if the text is not a policy document at all. */
 export function parseSpinifexPolicy(text: string): Policy {
@@ -189,7 +188,7 @@ function withNamelessCallers(statement: Statement): readonly Statement[] {
   const everyone = statement.principals?.list.includesEveryone === false ? Principals.parse('*') : undefined;
   return [
     statement,
-    ...[...variables].map((name) => lacking(name, { resources: EVERY_RESOURCE })),
+    ...[...variables].map((name) => lacking(name, { resources: ANY_RESOURCE })),
     ...(everyone
       ? [lacking('aws:principalaccount', { principals: { inverted: false, list: everyone } })]
       : []),

@@ -39,6 +39,9 @@ export interface Matcher {
   readonly entries: readonly TextMatcher[];
 }
 
+/** A NotResource without entries. */
+export const ANY_RESOURCE: Matcher = { inverted: true, entries: [] };
+
 export interface Statement {
   readonly sid?: string;
   readonly effect: 'Allow' | 'Deny';
