@@ -29,6 +29,8 @@ export interface Conditions {
   readonly ifMatchLastModified?: string;
   /** Deletions only. */
   readonly ifMatchSizeBytes?: number;
+  /** Writes only: the result of a comparison tells about the record, which must therefore pass this. */
+  readonly permit?: ObjectPermit | undefined;
 }
 
 export interface ObjectLocator {

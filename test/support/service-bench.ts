@@ -96,7 +96,7 @@ function absent(code: S3Error['code'] = 'InvalidRequest', working = {}): never {
 async function authorizeRename({ objects }, { bucket, source, permit }) {
   const found = await objects.head({ bucket, key: source.key, conditions: {} });
   if (found.kind !== 'found') return { kind: 'no-such-key' };
-  await permit(found.record);
+  await permit({ source: found.record });
   return { kind: 'conflict' };
 }
 

@@ -27,6 +27,12 @@ import { addressOf } from '../../objects/read/find-record.ts';
 import { journalMissing } from '../../objects/write/after-write.ts';
 import { paddedKeys } from './padded-keys.ts';
 
+export interface RenamedRecords {
+  readonly source: ObjectRecord;
+  /** The object at the new name. */
+  readonly target: ObjectRecord | undefined;
+}
+
 /** `key` is the new name. */
 export interface RenameRequest extends ObjectLocator {
   readonly conditions: Conditions;
@@ -36,7 +42,7 @@ export interface RenameRequest extends ObjectLocator {
   readonly lostBlanks: LostBlanks | undefined;
   readonly mayKnowOf: (key: string) => Promise<boolean>;
   /** Called after both records were read. It throws unless the caller may rename this object. */
-  readonly permit: (source: ObjectRecord) => Promise<void>;
+  readonly permit: (records: RenamedRecords) => Promise<void>;
   readonly reader: SourceReader;
   readonly caller: EventCaller | undefined;
   readonly requestId: string;
@@ -84,7 +90,7 @@ async function tryToRename(
   if (target !== undefined && isOfEarlierTry(context, request, target.record))
     return { kind: 'renamed', sizeBytes: target.record.size };
   if (source === undefined) return { kind: 'no-such-key' };
-  await request.permit(source.record);
+  await request.permit({ source: source.record, target: target?.record });
   const otherKey = await existingOtherReading(context, request);
   if (otherKey !== undefined) return { kind: 'ambiguous', otherKey };
   const failed = failedPrecondition(request, source.record, target?.record);

@@ -7,8 +7,10 @@ import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { OperationCall } from '../../net/bus/rpc/operation.ts';
 import { accessOf, isAllowedOnKey } from '../../s3/service/access/access.ts';
 import { requireKmsKey } from '../../s3/service/access/kms-access.ts';
+import { namesEtag } from '../../s3/service/access/required-actions.ts';
 import { requireRewriteAllowed, type Step } from '../../s3/service/access/rewrite-permissions.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
+import type { RenamedRecords } from './rename-object.ts';
 
 export interface Rename {
   readonly bucket: BucketRecord;
@@ -16,18 +18,18 @@ export interface Rename {
   readonly request: Readonly<RequestOf<'RenameObject'>>;
 }
 
-/** Policies may test the tags of the object, so every try checks the source again. */
+/** Policies may test the tags of the object, so every try checks the records that it has read. */
 export async function requireRenameAllowed(
   parts: ServiceParts,
   call: OperationCall,
   rename: Rename,
-  record: ObjectRecord,
+  { source: record, target }: RenamedRecords,
 ): Promise<void> {
   const { bucket, sourceKey, request } = rename;
   const { Key, DestinationIfMatch: IfMatch, DestinationIfNoneMatch: IfNoneMatch } = request;
   const upload = { Key, IfMatch, IfNoneMatch };
   const steps = furtherSteps(parts, rename, record);
-  await requireRewriteAllowed(parts, call, { bucket, record, sourceKey, upload, steps });
+  await requireRewriteAllowed(parts, call, { bucket, record, sourceKey, upload, steps, target });
   const { kms: use } = record;
   if (use === undefined) return;
   const at = (key: string) => ({ use, object: { bucketName: bucket.name, key } });
@@ -60,8 +62,9 @@ function furtherSteps(
     steps.push({ action: 's3:GetObjectTagging', Key: sourceKey });
   if (record.acl !== undefined && accessOf(parts, bucket).aclsEnabled)
     steps.push({ action: 's3:GetObjectAcl', Key: sourceKey });
-  // Such a precondition reveals when the object at the new name was written.
-  if ((request.DestinationIfModifiedSince ?? request.DestinationIfUnmodifiedSince) !== undefined)
+  // Such a precondition reveals the time or the ETag of the object at the new name.
+  const time = request.DestinationIfModifiedSince ?? request.DestinationIfUnmodifiedSince;
+  if (time !== undefined || namesEtag(request.DestinationIfMatch))
     steps.push({ action: 's3:GetObject', Key: request.Key });
   return steps;
 }

@@ -55,8 +55,8 @@ export function renameOperations(
       lostBlanks: lostBlanksOf(request, call.context.origin),
       mayKnowOf: (key) => mayKnowOf(parts, call, bucket, key),
       // A try may follow a long read, so it is judged by the policy of that time.
-      permit: async (source) =>
-        requireRenameAllowed(parts, call, { ...rename, bucket: await authorize() }, source),
+      permit: async (records) =>
+        requireRenameAllowed(parts, call, { ...rename, bucket: await authorize() }, records),
       reader: { admission: call.admission, signal: call.signal, ...parts.rateLimits.copyPacing(call) },
       caller: await eventCallerOf(parts, call),
       requestId: call.context.requestId,

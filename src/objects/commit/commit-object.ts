@@ -31,11 +31,11 @@ import { versionName } from '../../metadata/subjects.ts';
 import { REVISED, type EventNote } from '../../metadata/records/event-note.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { ObjectContext } from '../object-context.ts';
-import type { Conditions, ObjectLocator } from '../object-store.ts';
+import type { Conditions, ObjectLocator, VersionLocator } from '../object-store.ts';
 import { compareVersionIds, NULL_VERSION } from '../../base/core/ids.ts';
 import { withVersionId } from './null-version-id.ts';
 
-export interface CommitTarget extends QuotaTarget, Requested {
+export interface CommitTarget extends QuotaTarget, Requested, Pick<VersionLocator, 'permit'> {
   readonly conditions: Conditions;
   readonly requestId: string;
   /** Describes the event when the record alone does not. */
@@ -78,14 +78,13 @@ export async function checkPreconditions(
 }
 
 /** Like `checkPreconditions`, for a record that was already read. */
-export function checkPreconditionsOn(
+export async function checkPreconditionsOn(
   conditions: Conditions,
   current: Versioned<ObjectRecord> | undefined,
-): CommitDecision {
-  const verdict = evaluateWriteConditions(
-    conditions,
-    current && isLive(current.record) ? current.record : undefined,
-  );
+): Promise<CommitDecision> {
+  const live = current && isLive(current.record) ? current.record : undefined;
+  if (live !== undefined) await conditions.permit?.(live);
+  const verdict = evaluateWriteConditions(conditions, live);
   if (verdict !== 'proceed') return { kind: 'refused', verdict };
   return current === undefined
     ? { kind: 'go', expected: 'absent' }

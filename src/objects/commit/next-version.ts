@@ -17,7 +17,7 @@ import { withReplication } from '../replication-rules.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { ObjectContext } from '../object-context.ts';
-import type { ObjectLocator, Replica } from '../object-store.ts';
+import type { ObjectLocator, Replica, VersionLocator } from '../object-store.ts';
 import { isLive } from '../read/find-record.ts';
 import { withStorableArrival } from './arrival.ts';
 import { isFutureStamp } from '../../base/core/time-stamps.ts';
@@ -27,7 +27,7 @@ const CHANCE_BYTES = 16;
 const NULL = { nullVersion: true } as const;
 
 export interface Successor {
-  readonly object: ObjectLocator & Write;
+  readonly object: Pick<VersionLocator, 'bucket' | 'key' | 'permit'> & Write;
   readonly versioning: NonNullable<BucketRecord['versioning']>;
   /** The record to make current. It keeps its version id if that is later than the current one. */
   readonly record: ObjectRecord;
@@ -56,6 +56,7 @@ export async function nextVersion(
   const archived = current.record;
   if (!isNull || replaced === undefined) return { head, expected, archived };
   if (replaced === current) return { head, expected };
+  if (isLive(replaced.record)) await object.permit?.(replaced.record);
   const dropped = { version: NULL_VERSION, revision: replaced.revision };
   return { head, expected, archived, dropped };
 }

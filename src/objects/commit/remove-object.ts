@@ -4,7 +4,6 @@
 //
 // Each node deletes the shards later, from the reclaim queue of its view.
 
-import { NULL_VERSION } from '../../base/core/ids.ts';
 import type { Versioned } from '../../metadata/records/commits.ts';
 import { bucketUnchanged } from './bucket-condition.ts';
 import { withCaller } from './commit-note.ts';
@@ -127,29 +126,18 @@ async function decideMarker(
   const { conditions, expiry } = request;
   if (removesAny(request)) return checkPreconditions(context, request);
   const current = await context.metadata.objects.get(addressOf(request));
+  if (current !== undefined) await request.permit?.(current.record);
+  // Without versioning, the deletion of an absent key may have been allowed only because it had no effect.
+  else if (request.bucket.versioning === undefined)
+    await request.permit?.(deleteMarker(context, request.requestId));
   if (current === undefined)
     return expiry === undefined ? checkPreconditionsOn(conditions, current) : { kind: 'conflict' };
-  await permitMarker(context, request, current.record);
   const isKept = expiry !== undefined && (await verdictOn(context, request, current.record)) !== 'free';
   return isKept || isAnother(request, current) ? { kind: 'conflict' } : judgeFound(conditions, current);
 }
 
-/** While versioning is suspended, a marker also destroys an archived null version. */
-async function permitMarker(
-  context: ObjectContext,
-  request: RemoveRequest,
-  current: ObjectRecord,
-): Promise<void> {
-  const { permit, bucket } = request;
-  if (permit === undefined) return;
-  await permit(current);
-  if (versioningOf(context, bucket) !== 'Suspended') return;
-  const archived = await context.metadata.versions.get({ ...addressOf(request), version: NULL_VERSION });
-  if (archived !== undefined && isLive(archived.record)) await permit(archived.record);
-}
-
 /** AWS: no condition holds for a delete marker. */
-function judgeFound(conditions: Conditions, found: Versioned<ObjectRecord>): CommitDecision {
+async function judgeFound(conditions: Conditions, found: Versioned<ObjectRecord>): Promise<CommitDecision> {
   return isLive(found.record) || unconditional(conditions)
     ? checkPreconditionsOn(conditions, found)
     : { kind: 'refused', verdict: 'precondition-failed' };
@@ -168,7 +156,7 @@ async function removeVersion(
   }
   if (isAnother(request, found)) return { kind: 'conflict' };
   await request.permit?.(found.record);
-  const decision = judgeFound(request.conditions, found);
+  const decision = await judgeFound(request.conditions, found);
   if (decision.kind === 'refused') return { kind: decision.verdict };
   // The removal is conditional on this record, so it fails if a lock or a change is added in between.
   const verdict = await verdictOn(context, request, found.record);

@@ -105,7 +105,7 @@ async function tryToComplete(context: ObjectContext, request: Completion): Promi
   const numbers = new Set(request.parts.map(({ number }) => number));
   // An empty list means all parts.
   const chosen = uploaded.parts.filter(({ record }) => numbers.size === 0 || numbers.has(record.number));
-  const decision = checkCompletion(context, request, current, chosen);
+  const decision = await checkCompletion(context, request, current, chosen);
   if (decision.kind === 'source-changed') return decision;
   if (decision.kind === 'refused') return { kind: decision.verdict };
   const condition = (): boolean => uploads.isUnchanged(address, chosen);
@@ -121,17 +121,17 @@ async function tryToComplete(context: ObjectContext, request: Completion): Promi
 }
 
 /** A new version expects the record that was read, or two concurrent completions would each add one. */
-function checkCompletion(
+async function checkCompletion(
   context: ObjectContext,
   { bucket, conditions, replica }: CompleteUploadRequest,
   current: Versioned<ObjectRecord> | undefined,
   chosen: readonly Versioned<PartRecord>[],
-): CommitDecision | { readonly kind: 'source-changed' } {
+): Promise<CommitDecision | { readonly kind: 'source-changed' }> {
   // A recovery completes a reopened upload as a replica. Its parts may be all that is left of the object.
   const sources = replica === undefined ? chosen.flatMap(({ record }) => record.rewrites ?? []) : [];
   const replacesAny = unconditional(conditions) && versioningOf(context, bucket) === undefined;
   if (replacesAny && sources.length === 0) return UNCONDITIONAL;
-  const decision = checkPreconditionsOn(conditions, current);
+  const decision = await checkPreconditionsOn(conditions, current);
   if (decision.kind === 'refused' || sources.length === 0) return decision;
   const fingerprint = current && fingerprintOf(current.record);
   return sources.every((source) => source === fingerprint) ? decision : { kind: 'source-changed' };

@@ -15,7 +15,7 @@
 //  8. No grant opens the buckets of an account that Spinifex has closed or removed.
 //  9. A verdict that depends on the tags or the ACL of an object holds only for that record. The handler
 //     passes `permitOf` to the store, which repeats the check with the record that it uses. The
-//     exceptions are the permissions to replicate, and the read permission for the ETag condition of a write.
+//     exceptions are the permissions to replicate, and to test whether an object exists.
 
 import type { CallContext, OperationCall } from '../../../net/bus/rpc/operation.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';

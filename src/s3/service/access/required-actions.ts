@@ -84,9 +84,13 @@ export function isAclWaived(refusal: AccessRequest, request: Request, bucketOwne
 function conditionActions(request: Request, identity?: Identity): readonly string[] {
   const { IfMatch, IfNoneMatch, IfMatchLastModifiedTime, IfMatchSize, VersionId } = request;
   if (identity?.caller.ofSpinifex === true && IfMatch === '*') return ['s3:GetObject'];
-  const asksTag = [IfMatch, IfNoneMatch].some((tag) => tag !== undefined && tag !== '*');
-  if (!asksTag && IfMatchLastModifiedTime === undefined && IfMatchSize === undefined) return [];
+  if (!namesEtag(IfMatch, IfNoneMatch) && IfMatchLastModifiedTime === undefined && IfMatchSize === undefined)
+    return [];
   return [VersionId === undefined ? 's3:GetObject' : 's3:GetObjectVersion'];
+}
+
+export function namesEtag(...conditions: readonly unknown[]): boolean {
+  return conditions.some((tag) => tag !== undefined && tag !== '*');
 }
 
 function extrasOf(

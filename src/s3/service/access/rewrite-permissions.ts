@@ -22,13 +22,15 @@ interface Rewrite {
   readonly upload: Pick<KeyRequest, 'Key' | 'IfMatch'> & { readonly IfNoneMatch: string | undefined };
   /** What else the operation does. */
   readonly steps?: readonly Step[];
+  /** The object that the operation has found at the written key, if that is not the source's. */
+  readonly target?: ObjectRecord | undefined;
 }
 
 /** Throws AccessDenied unless every step is allowed. */
 export async function requireRewriteAllowed(
   parts: ServiceParts,
   call: OperationCall,
-  { bucket, record: source, sourceKey, upload, steps = [] }: Rewrite,
+  { bucket, record: source, sourceKey, upload, steps = [], target }: Rewrite,
 ): Promise<void> {
   const { acl: storedAcl, ...record } = source;
   const { aclsEnabled, block } = accessOf(parts, bucket);
@@ -36,7 +38,7 @@ export async function requireRewriteAllowed(
   const refusalOf = (step: Step): ReturnType<typeof refusalOnKey> =>
     refusalOnKey(parts, { ...call, operation: step.action.slice('s3:'.length) }, bucket, {
       ...step,
-      stored: step.Key === sourceKey ? source : undefined,
+      stored: step.Key === sourceKey ? source : target,
     });
   let refusal = await refusalOf({ action: 's3:GetObject', Key: sourceKey });
   refusal ??= await refusalOfUpload(

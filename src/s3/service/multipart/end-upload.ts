@@ -19,7 +19,7 @@ import {
   typedChecksumsOf,
 } from '../objects/checksums.ts';
 import { commitErrorOf } from '../objects/put-object.ts';
-import { conditionsOf, quoted } from '../reading/object-reading.ts';
+import { writeConditionsOf, quoted } from '../reading/object-reading.ts';
 import { customerKeyOf, encryptionOf, partKeyErrorOf } from '../encryption/customer-key.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
@@ -46,7 +46,7 @@ export function completeMultipartUpload(parts: ServiceParts): TypedHandler<'Comp
       ...uploadPermit(parts, call, upload),
       ...replica,
       parts: listed,
-      conditions: conditionsOf(request),
+      conditions: writeConditionsOf(parts, call, upload.bucket, request),
       checksum,
       checksumType: request.ChecksumType,
       sizeBytes: request.MpuObjectSize,

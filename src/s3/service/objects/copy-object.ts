@@ -9,7 +9,7 @@ import type { CopyOutcome, CopyRequest } from '../../../objects/multipart-store.
 import type { ObjectPermit } from '../../../objects/object-store.ts';
 import { newObjectAcl } from '../acl/access-lists.ts';
 import { authorizeBucket } from '../access/access.ts';
-import { conditionsOf, quoted } from '../reading/object-reading.ts';
+import { writeConditionsOf, quoted } from '../reading/object-reading.ts';
 import { encryptionOf } from '../encryption/customer-key.ts';
 import { contextOf, writeEncryptionOf } from '../encryption/kms.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
@@ -37,6 +37,7 @@ export function copyObject(parts: ServiceParts): TypedHandler<'CopyObject'> {
     const lock = requestedLock(request, parts.nowMs());
     const replace = request.MetadataDirective === 'REPLACE' ? contentOf(request) : undefined;
     const bucket = await authorizeBucket(parts, call, request, 's3:PutObject');
+    const conditions = writeConditionsOf(parts, call, bucket, request);
     const key = await writeEncryptionOf(parts, call, bucket, request);
     const source = await authorizeCopySource(parts, call, request);
     await requireLockable(parts, call, bucket, lock);
@@ -56,7 +57,7 @@ export function copyObject(parts: ServiceParts): TypedHandler<'CopyObject'> {
       source: { ...source, permit },
       customerKey: key.customerKey,
       namesStorage: (request.ServerSideEncryption ?? request.StorageClass) !== undefined ? true : undefined,
-      conditions: conditionsOf(request),
+      conditions,
       replace,
       tags: request.TaggingDirective === 'REPLACE' ? (taggingOf(request.Tagging).tags ?? {}) : undefined,
       checksum: algorithm === undefined ? undefined : digestOf(algorithm),

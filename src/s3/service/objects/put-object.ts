@@ -16,7 +16,7 @@ import { newObjectAcl } from '../acl/access-lists.ts';
 import { authorizeBucket, noSuchBucket } from '../access/access.ts';
 import { defersBarrier } from '../access/current-view.ts';
 import { requirePayer } from '../access/guards.ts';
-import { conditionsOf, quoted, preconditionFailed } from '../reading/object-reading.ts';
+import { writeConditionsOf, quoted, preconditionFailed } from '../reading/object-reading.ts';
 import { encryptionOf } from '../encryption/customer-key.ts';
 import { contextOf, writeEncryptionOf, type WriteEncryption } from '../encryption/kms.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
@@ -115,7 +115,7 @@ async function put(
   const write = {
     bucket,
     key: request.Key,
-    conditions: conditionsOf(request),
+    conditions: writeConditionsOf(parts, call, bucket, request),
     ...content,
     properties,
     note: call.context.origin?.isForm && POSTED,

@@ -17,7 +17,8 @@ import type {
   NotFound,
   ReadRefusal,
 } from '../../../objects/object-store.ts';
-import { authorizeBucket, noSuchBucket, permitOf } from '../access/access.ts';
+import { authorizeBucket, noSuchBucket, permitOf, type KeyRequest } from '../access/access.ts';
+import { namesEtag } from '../access/required-actions.ts';
 import { customerKeyOf, encryptionOf, keyErrorOf } from '../encryption/customer-key.ts';
 import { kmsPermit, mayDecrypt } from '../encryption/kms.ts';
 import { leasedRecordOf } from '../fast-reads/leased-reads.ts';
@@ -209,6 +210,18 @@ export function conditionsOf(request: ConditionalRequest): Conditions {
     ifModifiedSince: IfModifiedSince,
     ifUnmodifiedSince: IfUnmodifiedSince,
   });
+}
+
+/** The preconditions of a write. One that names an ETag needs the right to read the object that it meets. */
+export function writeConditionsOf(
+  parts: ServiceParts,
+  call: OperationCall,
+  bucket: BucketRecord,
+  request: ConditionalRequest & KeyRequest,
+): Conditions {
+  const conditions = conditionsOf(request);
+  if (!namesEtag(request.IfMatch, request.IfNoneMatch)) return conditions;
+  return { ...conditions, permit: permitOf(parts, call, bucket, { action: 's3:GetObject', request }) };
 }
 
 export function getObject(parts: ServiceParts): TypedHandler<'GetObject'> {

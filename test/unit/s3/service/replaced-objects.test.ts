@@ -1,8 +1,10 @@
 // Tags and ACLs grant access to one object. That access does not pass to an object that takes its key while
 // the request runs, and an absent object grants nothing.
 
+import { createHash } from 'node:crypto';
 import { beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { ConfiguredCredentials } from '../../../../src/auth/credentials.ts';
+import { renameObject } from '../../../../src/features/rename/rename-object.ts';
 import { ObjectBench } from '../../../support/object-bench.ts';
 import { benchOn, OTHER_ACCOUNT, outcomeOf } from '../../../support/service-bench.ts';
 
@@ -103,6 +105,57 @@ describe.each(Object.entries(REQUESTS))('%s under a condition on tags', (name, r
   });
 });
 
+describe('the ETag condition of a write', () => {
+  const GUESS = { ...CAT, IfMatch: createHash('md5').update('secret').digest('hex') };
+  const writeAsOther = (operation, request) =>
+    bench.ask(operation, request, { account: OTHER_ACCOUNT, body: 'mine' });
+
+  async function complete() {
+    const { UploadId } = (await askAsOther('CreateMultipartUpload', CAT)).result;
+    const { ETag } = (await writeAsOther('UploadPart', { ...CAT, UploadId, PartNumber: 1 })).result;
+    const MultipartUpload = { Parts: [{ PartNumber: 1, ETag }] };
+    return askAsOther('CompleteMultipartUpload', { ...GUESS, UploadId, MultipartUpload });
+  }
+
+  beforeEach(async () => {
+    await setPolicy(allow('s3:PutObject', 'cat'), allow('s3:*', 'dog'), allow('s3:GetObject', 'cat', SHARED));
+    await bench.ask('PutObject', { Bucket, Key: 'dog' }, { body: 'mine' });
+    await put('public', { Tagging: 'shared=yes' });
+  });
+
+  describe.each([
+    ['PutObject', () => writeAsOther('PutObject', GUESS)],
+    [
+      'CopyObject',
+      () => askAsOther('CopyObject', { ...GUESS, CopySource: 'photos/dog', TaggingDirective: 'REPLACE' }),
+    ],
+    ['CompleteMultipartUpload', complete],
+  ])('in %s', (_name, write) => {
+    test('is not compared with a private object that replaces a shared one', async () => {
+      afterLookup(putSecret);
+      expect(await outcomeOf(write())).toBe('AccessDenied');
+      expect(await recordOf('cat')).toMatchObject({ meta: { plan: 'secret' } });
+    });
+
+    test('is compared with a shared object that replaces a shared one', async () => {
+      afterLookup(() => put('secret', { Tagging: 'shared=yes' }));
+      expect(await outcomeOf(write())).toBe('ok');
+    });
+  });
+
+  test('in a rename is not compared with a private object that a shared one has replaced', async () => {
+    const { Policy } = (await bench.ask('GetBucketPolicy', { Bucket })).result;
+    bench = await benchOn(stores, { renameStore: (request) => renameObject(stores.context, request) });
+    await bench.ask('PutBucketPolicy', { Bucket, Policy });
+    await bench.ask('PutObject', { Bucket, Key: 'dog' }, { body: 'mine' });
+    await putSecret();
+    afterLookup(() => put('public', { Tagging: 'shared=yes' }));
+    const rename = { ...CAT, RenameSource: 'photos/dog', DestinationIfMatch: GUESS.IfMatch };
+    expect(await outcomeOf(askAsOther('RenameObject', rename))).toBe('AccessDenied');
+    expect(await outcomeOf(askAsOther('RenameObject', rename))).toBe('PreconditionFailed');
+  });
+});
+
 describe('with ACLs', () => {
   beforeEach(async () => {
     const OwnershipControls = { Rules: [{ ObjectOwnership: 'ObjectWriter' }] };
@@ -178,7 +231,7 @@ test('a rename judges the record that it has read, even if the key is free by no
   const renameStore = async ({ permit }) => {
     const record = await recordOf('cat');
     await bench.ask('DeleteObject', CAT);
-    await permit(record);
+    await permit({ source: record });
     return { kind: 'precondition-failed', of: 'source' };
   };
   bench = await benchOn(stores, { renameStore });
@@ -191,9 +244,9 @@ test('a rename judges the record that it has read, even if the key is free by no
 
 test('a rename that starts again is judged by the policy of that time', async () => {
   const renameStore = async ({ permit }) => {
-    await permit(await recordOf('cat'));
+    await permit({ source: await recordOf('cat') });
     await setPolicy(MAY_LIST);
-    await permit(await recordOf('cat'));
+    await permit({ source: await recordOf('cat') });
     return { kind: 'renamed', sizeBytes: 0 };
   };
   bench = await benchOn(stores, { renameStore });
@@ -236,6 +289,29 @@ describe('in a versioned bucket', () => {
     expect((await bench.ask('HeadObject', { ...CAT, VersionId: 'null' })).result.Metadata.plan).toBe(
       'secret',
     );
+  });
+
+  test('nor does it if versioning is suspended between its check and its commit', async () => {
+    const set = (Status) => changeBucket('PutBucketVersioning', { VersioningConfiguration: { Status } });
+    await setPolicy(allow('s3:DeleteObject', 'cat', SHARED));
+    await set('Suspended');
+    await putSecret();
+    await set('Enabled');
+    await put('public', { Tagging: 'shared=yes' });
+    const { nowMs } = stores.context.clock;
+    const enabled = stores.metadata.heldBuckets.get(Bucket);
+    // The marker reads the clock after the check.
+    afterLookup(() => {
+      const spy = jest.spyOn(stores.context.clock, 'nowMs').mockImplementation(() => {
+        const record = { ...enabled.record, versioning: 'Suspended' };
+        stores.metadata.heldBuckets.set(Bucket, { record, revision: 3 });
+        spy.mockRestore();
+        return nowMs.call(stores.context.clock);
+      });
+    }, 1);
+    expect(await outcomeOf(askAsOther('DeleteObject', CAT))).toBe('AccessDenied');
+    const { result } = await bench.ask('HeadObject', { ...CAT, VersionId: 'null' });
+    expect(result.Metadata.plan).toBe('secret');
   });
 
   test('the right to bypass a retention does not pass to a newer version', async () => {
@@ -295,6 +371,20 @@ describe('a caller who may list, in a bucket whose policy tests tags,', () => {
     const { VersionId } = (await bench.ask('DeleteObject', CAT)).result;
     expect(await outcomeOf(askAsOther('DeleteObject', { ...CAT, VersionId }))).toBe('AccessDenied');
     expect(await recordOf('cat')).toMatchObject({ deleteMarker: true, versionId: VersionId });
+  });
+
+  test('learns from a conditional deletion that a versioned key does not exist', async () => {
+    await changeBucket('PutBucketVersioning', { VersioningConfiguration: { Status: 'Enabled' } });
+    await setPolicy(MAY_LIST, MAY_READ_SHARED, allow('s3:DeleteObject', '*'));
+    expect(await outcomeOf(askAsOther('DeleteObject', { ...CAT, IfMatch: 'abc' }))).toBe('NoSuchKey');
+  });
+
+  test('adds no delete marker if versioning is enabled during the deletion of an absent key', async () => {
+    afterLookup(() =>
+      changeBucket('PutBucketVersioning', { VersioningConfiguration: { Status: 'Enabled' } }),
+    );
+    expect(await outcomeOf(askAsOther('DeleteObject', CAT))).toBe('AccessDenied');
+    expect(await recordOf('cat')).toBeUndefined();
   });
 
   test('does not copy tags to a new key without the permission to write them', async () => {

@@ -32,8 +32,8 @@ let beforeCommit;
 
 beforeAll(async () => {
   bench = await SnapshotReadBench.start();
-  const paused = (permit) => async (record) => {
-    await permit(record);
+  const paused = (permit) => async (records) => {
+    await permit(records);
     const hook = beforeCommit;
     beforeCommit = undefined;
     await hook?.();
