@@ -1,11 +1,21 @@
 // Makes pages of files unreadable for `systemFiles`. The memory map of LMDB still reads them.
 
-import { readFileSync, statSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, readSync, statSync } from 'node:fs';
 import { jest } from '@jest/globals';
 import { systemFiles } from '../../src/base/platform/files.ts';
 
 const PAGE_BYTES = 4096;
 const [ROOT_AT, TRANSACTION_AT] = [136, 152];
+
+/** The temporary directory may be on a file system without direct I/O. */
+async function readPage(path: string, at: number): Promise<Buffer> {
+  const [descriptor, page] = [openSync(path, 'r'), Buffer.alloc(PAGE_BYTES)];
+  try {
+    return page.subarray(0, readSync(descriptor, page, 0, PAGE_BYTES, at));
+  } finally {
+    closeSync(descriptor);
+  }
+}
 
 /** A page belongs to its file under every name. A write of it heals it, as a disk remaps a sector. */
 export class BadSectors {
@@ -17,8 +27,6 @@ export class BadSectors {
   /** `jest.restoreAllMocks` ends the effect. */
   constructor() {
     const open = systemFiles.open.bind(systemFiles);
-    // The temporary directory may be on a file system without direct I/O.
-    const readUncached = async (path: string, at: number) => readFileSync(path).subarray(at, at + PAGE_BYTES);
     const failure = () => Promise.reject(Object.assign(new Error('EIO: injected'), { code: 'EIO' }));
     const hit = (ino: number, at: number, length: number, unitBytes = PAGE_BYTES) =>
       this.#pages.filter((bad) => {
@@ -29,7 +37,7 @@ export class BadSectors {
     jest
       .spyOn(systemFiles, 'readUncached')
       .mockImplementation((path, at = 0) =>
-        fails(statSync(path).ino, at, PAGE_BYTES) ? failure() : readUncached(path, at),
+        fails(statSync(path).ino, at, PAGE_BYTES) ? failure() : readPage(path, at),
       );
     jest.spyOn(systemFiles, 'open').mockImplementation(async (path, mode) => {
       const file = await open(path, mode);

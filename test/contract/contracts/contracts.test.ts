@@ -1,10 +1,9 @@
 // The contract as a whole: subjects, schemas, examples, generated code and handlers belong together.
+// `make check` verifies that the generated files are up to date.
 
 import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { renderPublished } from '../../../scripts/contracts/publish.ts';
 import {
   loadDocuments,
   loadSources,
@@ -13,6 +12,7 @@ import {
 } from '../../../scripts/contracts/sources.ts';
 import { operationNames, operations } from '../../../src/contracts/operations.ts';
 import { isS3ErrorCode } from '../../../src/contracts/s3-errors.ts';
+import { memoryDirectory } from '../../support/memory-directory.ts';
 import { validateMessage } from '../../support/validate-message.ts';
 import { ServiceBench } from '../../support/service-bench.ts';
 
@@ -35,12 +35,6 @@ function* objectsIn(value: unknown, place = '$'): Generator<[string, JsonObject]
 }
 
 describe('schemas/ and subjects/', () => {
-  test('are what the operations declare', async () => {
-    for (const [file, text] of await renderPublished()) {
-      expect({ file, upToDate: (await readFile(file, 'utf8')) === text }).toEqual({ file, upToDate: true });
-    }
-  });
-
   // Tools show one field at a time, so its neighbour is not there to refer to.
   test('have descriptions that stand alone', async () => {
     const refersBack =
@@ -97,16 +91,21 @@ describe('schemas', () => {
   });
 
   test('bound every string, number and list, and refuse unknown fields', () => {
-    for (const { id, schema } of sources.schemas) {
-      for (const [place, part] of objectsIn(schema)) {
-        const bounds: Record<string, string> = { string: 'maxLength', array: 'maxItems', integer: 'maximum' };
-        const needed = bounds[String(part['type'])];
-        if (needed !== undefined && part['enum'] === undefined)
-          expect({ id, place, part }).toHaveProperty(['part', needed]);
-        if (part['type'] === 'object')
-          expect({ id, place, part }).toHaveProperty('part.additionalProperties');
-      }
-    }
+    const bounds = {
+      string: 'maxLength',
+      array: 'maxItems',
+      integer: 'maximum',
+      object: 'additionalProperties',
+    };
+    const isUnbounded = (part) =>
+      typeof part.type === 'string' &&
+      part.type in bounds &&
+      !('enum' in part) &&
+      !(bounds[part.type] in part);
+    const unbounded = sources.schemas.flatMap(({ id, schema }) =>
+      [...objectsIn(schema, id)].filter(([, part]) => isUnbounded(part)),
+    );
+    expect(unbounded).toEqual([]);
   });
 
   test('no reply can be mistaken for an error by a Go caller', () => {
@@ -149,6 +148,7 @@ describe('subjects', () => {
   });
 
   test('every reference in the documents resolves', async () => {
+    const broken = [];
     for (const document of await loadDocuments('subjects')) {
       for (const [place, part] of objectsIn(document)) {
         const reference = part['$ref'];
@@ -159,16 +159,17 @@ describe('subjects', () => {
               .split('/')
               .reduce<unknown>((at, name) => (at as JsonObject)[name], document)
           : await readJson('subjects', reference);
-        expect({ place, reference, target: typeof target }).toEqual({ place, reference, target: 'object' });
+        if (typeof target !== 'object') broken.push({ place, reference });
       }
     }
+    expect(broken).toEqual([]);
   });
 });
 
 describe('incoherent sources are refused', () => {
   let folder: string;
   beforeAll(async () => {
-    folder = await mkdtemp(path.join(tmpdir(), 'contracts-'));
+    folder = await mkdtemp(path.join(memoryDirectory(), 'contracts-'));
   });
   afterAll(async () => {
     await rm(folder, { recursive: true });

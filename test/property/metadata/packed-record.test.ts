@@ -1,6 +1,7 @@
 // Whatever a record holds, the view gives back the bytes that the stream had.
 
 import { expect, test } from '@jest/globals';
+import { undefinedOn } from '../../../src/base/core/errors.ts';
 import { packRecord, unpackRecord } from '../../../src/metadata/rows/packed-record.ts';
 import { bucket, member, object, part, upload } from '../../support/fuzz/record-samples.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
@@ -21,18 +22,22 @@ function mangled(chance) {
   return bytes;
 }
 
+const seeds = (length) => Array.from({ length }, (_, seed) => seed);
+
 test('any bytes round-trip', () => {
-  for (let seed = 0; seed < 5_000; seed += 1) {
+  const changed = seeds(5_000).filter((seed) => {
     const bytes = mangled(new SeededChance(seed));
-    expect({ seed, same: unpackRecord(packRecord(bytes)).equals(bytes) }).toEqual({ seed, same: true });
-  }
+    return !unpackRecord(packRecord(bytes)).equals(bytes);
+  });
+  expect(changed).toEqual([]);
 });
 
 test('a truncated record is refused, and never read past its end', () => {
-  for (let seed = 0; seed < 2_000; seed += 1) {
+  const accepted = seeds(2_000).filter((seed) => {
     const chance = new SeededChance(seed);
     const packed = packRecord(chance.pick(SAMPLES));
     const cut = packed.subarray(0, chance.integer(1, packed.length - 1));
-    expect(() => unpackRecord(cut)).toThrow(expect.objectContaining({ code: 'metadata-corrupt' }));
-  }
+    return undefinedOn('metadata-corrupt', () => unpackRecord(cut)) !== undefined;
+  });
+  expect(accepted).toEqual([]);
 });

@@ -1,7 +1,6 @@
 // Only a page that holds data counts against a view.
 
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
 import { areInFreePages } from '../../../src/base/platform/lmdb-pages.ts';
@@ -11,6 +10,7 @@ import { ViewMaintenance } from '../../../src/metadata/view/view-maintenance.ts'
 import { View } from '../../../src/metadata/view/view.ts';
 import { inspectView } from '../../../src/tools/cli/maintenance/view-report.ts';
 import { BadSectors, lastTransactionsOf } from '../../support/bad-sectors.ts';
+import { memoryDirectory } from '../../support/memory-directory.ts';
 import { TestClock } from '../../support/test-clock.ts';
 
 const PAGE = 4096;
@@ -35,7 +35,7 @@ function write(round) {
 
 function newPlace() {
   place = {
-    directory: mkdtempSync(join(tmpdir(), 'unreadable-')),
+    directory: mkdtempSync(join(memoryDirectory(), 'unreadable-')),
     clock: new TestClock(),
     logger: silentLogger,
   };
