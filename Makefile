@@ -66,7 +66,7 @@ nats-cli:
 		GOBIN='$(CURDIR)/.cache/bin' go install -gcflags='github.com/...=-N -l -dwarf=false' -ldflags='-s -w' \
 			github.com/nats-io/natscli/nats@$(NATS_CLI_VERSION) || echo 'the nats CLI could not be built (it needs Go 1.26)' >&2
 
-test: test-servers ## the deterministic tests and one real cluster, in under 3 minutes
+test: test-servers ## the quick deterministic tests and one real cluster, in under 3 minutes
 	@$(RUN_TESTS) quick
 
 test-all: test-tools nats-cli shipped-programs ## every test, with and without the core, and new seeds; MINUTES=20 runs the next part

@@ -25,7 +25,7 @@ function runQuick(): boolean {
     const skipped = readLog(log).reduce((sum, result) => sum + result.skipped, 0);
     console.log(
       `Skipped ${skipped} tests that need the native core; "make test-all" adds ` +
-        `${others().length} files of integration, cluster, fault and simulation tests, and new seeds.`,
+        `${others().length} files of slower tests, such as clusters, faults and simulations, and new seeds.`,
     );
     return hasPassed;
   } finally {

@@ -10,7 +10,7 @@ import { run } from '../../package/tools.ts';
 import { DURATIONS_FILE, readDurations, secondsOf, writeDurations } from './durations.ts';
 import { dependingOnCore, importsBelow, SEEDED } from './imports.ts';
 import { readLog, runFiles, runProgram } from './run-files.ts';
-import { filesOf, tierOf } from './tiers.ts';
+import { filesOf, isQuickIfShort, tierOf } from './tiers.ts';
 
 /** fetch-shipped-programs.ts puts the pinned programs there. */
 const SHIPPED_PATH = `${resolve('.cache/shipped')}${delimiter}${process.env['PATH'] ?? ''}`;
@@ -20,6 +20,8 @@ const SEARCH = 'make-simulate';
 const SEARCH_SECONDS = 300;
 /** The files of `make test` have no committed durations. */
 const QUICK_FILE_SECONDS = 1;
+/** So many deterministic files get a duration, and thereby leave `make test`. They take half of the time. */
+const SLOW_FILES = 30;
 
 interface Pass {
   readonly name: string;
@@ -83,6 +85,7 @@ export function runAll(minutes: number): boolean {
   const durations = { ...readDurations(), [SEARCH]: SEARCH_SECONDS * WORKERS };
   let [leftSeconds, remaining, skipped] = [minutes * 60 * WORKERS, 0, 0];
   const failures: string[] = [];
+  const quick = new Set(filesOf('quick'));
   // Every call for the same sources has the same seed, and other sources have another one.
   const seed = createHash('sha256').update(basename(directory)).digest().readUInt32BE() >>> 1;
   for (const pass of passes(String(seed))) {
@@ -90,7 +93,7 @@ export function runAll(minutes: number): boolean {
     const part: string[] = [];
     for (const file of remainingOf(pass, log)) {
       if (leftSeconds > 0) part.push(file);
-      leftSeconds -= tierOf(file) === 'quick' ? QUICK_FILE_SECONDS : secondsOf([file], durations);
+      leftSeconds -= quick.has(file) ? QUICK_FILE_SECONDS : secondsOf([file], durations);
     }
     if (part.length > 0) runPart(pass, part, log);
     remaining += remainingOf(pass, log).length;
@@ -113,7 +116,13 @@ export function recordDurations(log = join(logDirectory(), 'shipped')): void {
   const results = readLog(log).filter(({ hasPassed }) => hasPassed);
   if (results.length === 0) throw new Error(`${log} has no results. Run "make test-all" first.`);
   const measured = results.map(({ file, seconds }): [string, number] => [file, Math.ceil(seconds)]);
-  const files = new Set(filesOf('long', 'simulation', 'integration'));
-  const entries = [...Object.entries(readDurations()), ...measured];
-  writeDurations(Object.fromEntries(entries.filter(([file]) => files.has(file))));
+  const files = new Set(filesOf('long', 'simulation', 'integration', 'quick'));
+  const entries = [...new Map([...Object.entries(readDurations()), ...measured])].filter(([file]) =>
+    files.has(file),
+  );
+  const slowest = entries
+    .filter(([file]) => isQuickIfShort(file))
+    .sort(([, one], [, other]) => other - one)
+    .slice(0, SLOW_FILES);
+  writeDurations(Object.fromEntries([...entries.filter(([file]) => tierOf(file) !== 'quick'), ...slowest]));
 }

@@ -1,7 +1,11 @@
 // Assigns every test file to a tier by its folder. CONTRIBUTING.md says which command runs which tier.
+//
+// The slowest deterministic files are the exception. They have a committed duration, and run with the
+// integration tests, so that `make test` stays short.
 
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { readDurations } from './durations.ts';
 
 /** The folders whose tests must not depend on the speed of the machine. */
 export const DETERMINISTIC = /^test\/(unit|property|contract|fuzz)\//;
@@ -30,6 +34,15 @@ export function filesBelow(directory: string): string[] {
   return names.map((name) => join(directory, name)).sort();
 }
 
+/** Whether `make test` runs the file unless it is among the slowest. */
+export function isQuickIfShort(file: string): boolean {
+  return tierOf(file) === 'quick' && DETERMINISTIC.test(file);
+}
+
 export function filesOf(...tiers: readonly Tier[]): string[] {
-  return filesBelow('test').filter((file) => tiers.some((tier) => tier === tierOf(file)));
+  const durations = readDurations();
+  return filesBelow('test').filter((file) => {
+    const own = isQuickIfShort(file) && file in durations ? 'integration' : tierOf(file);
+    return tiers.some((tier) => tier === own);
+  });
 }
