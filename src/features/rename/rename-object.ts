@@ -90,10 +90,11 @@ async function tryToRename(
   if (target !== undefined && isOfEarlierTry(context, request, target.record))
     return { kind: 'renamed', sizeBytes: target.record.size };
   if (source === undefined) return { kind: 'no-such-key' };
-  await request.permit({ source: source.record, target: target?.record });
+  const records = { source: source.record, target: target?.record };
+  await request.permit(records);
   const otherKey = await existingOtherReading(context, request);
   if (otherKey !== undefined) return { kind: 'ambiguous', otherKey };
-  const failed = failedPrecondition(request, source.record, target?.record);
+  const failed = failedPrecondition(request, records);
   if (failed !== undefined) return failed;
   const isUnchanged = (): boolean => metadata.objects.isUnchanged(from, source.revision);
   if (!(await check.passes(source, isUnchanged))) return { kind: 'raced' };
@@ -156,8 +157,7 @@ function isOfEarlierTry({ clock }: ObjectContext, { retryId }: RenameRequest, ta
 
 function failedPrecondition(
   request: RenameRequest,
-  source: ObjectRecord,
-  target: ObjectRecord | undefined,
+  { source, target }: RenamedRecords,
 ): RenameOutcome | undefined {
   if (evaluateReadConditions(request.source.conditions, source) !== 'proceed')
     return { kind: 'precondition-failed', of: 'source' };
