@@ -91,17 +91,12 @@ describe('schemas', () => {
   });
 
   test('bound every string, number and list, and refuse unknown fields', () => {
-    const bounds = {
-      string: 'maxLength',
-      array: 'maxItems',
-      integer: 'maximum',
-      object: 'additionalProperties',
+    const bounds = { string: 'maxLength', array: 'maxItems', integer: 'maximum' };
+    const isUnbounded = (part) => {
+      if (part.type === 'object') return !('additionalProperties' in part);
+      const needed = bounds[String(part.type)];
+      return needed !== undefined && part.enum === undefined && !(needed in part);
     };
-    const isUnbounded = (part) =>
-      typeof part.type === 'string' &&
-      part.type in bounds &&
-      !('enum' in part) &&
-      !(bounds[part.type] in part);
     const unbounded = sources.schemas.flatMap(({ id, schema }) =>
       [...objectsIn(schema, id)].filter(([, part]) => isUnbounded(part)),
     );
