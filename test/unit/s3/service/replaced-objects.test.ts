@@ -291,7 +291,7 @@ describe('in a versioned bucket', () => {
     );
   });
 
-  test('nor does it if versioning is suspended between its check and its commit', async () => {
+  test('a delete marker spares such a null version if versioning is suspended before its commit', async () => {
     const set = (Status) => changeBucket('PutBucketVersioning', { VersioningConfiguration: { Status } });
     await setPolicy(allow('s3:DeleteObject', 'cat', SHARED));
     await set('Suspended');
