@@ -3,14 +3,14 @@
 // Each node has a configuration of its own, in which the others live at the addresses of `Links`. Needs `npm run build`.
 
 import { execFile } from 'node:child_process';
-import { mkdir, mkdtemp, open, readdir, rm, stat, writeFile } from 'node:fs/promises';
+import { appendFile, mkdir, mkdtemp, open, readdir, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { ClusterAccess } from '../../../src/tools/cli/commands/cluster-access.ts';
 import { ClusterWatcher, leaderOf } from '../../../src/tools/cli/commands/cluster-state.ts';
+import { systemCodeOf } from '../../../src/base/core/errors.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
-import { ifExists } from '../../../src/base/platform/if-exists.ts';
 import { NODE_PROCESS_FLAGS } from '../../../src/base/platform/process-flags.ts';
 import { LocalCluster } from '../../../src/tools/cli/local/local-cluster.ts';
 import { dataDirectoryOf } from '../../../src/storage/data-directory/data-directory.ts';
@@ -36,6 +36,7 @@ import { S3Wire } from './s3-wire.ts';
 const READY_LIMIT_MS = 120_000;
 const COMMAND_LIMIT_MS = 120_000;
 const BALLAST = 'ballast';
+const BALLAST_STEP_BYTES = 16 << 20;
 const run = promisify(execFile);
 
 /** The smallest `[nats] stream_messages`: most records of a run are then in the views alone. */
@@ -301,25 +302,24 @@ export class FaultCluster {
     return flipped;
   }
 
-  /** Leaves about `freeBytes` on the disk of a node, whose other files grow meanwhile. It can be repeated. */
+  /**
+   * Leaves at most `freeBytes` on the disk of a node. It can be repeated. The node keeps writing, so the
+   * ballast grows in small steps, and each step measures the free space again.
+   */
   async fillDisk(node: number, freeBytes: number): Promise<void> {
     const directory = this.dataOf(node).segments;
-    const ballast = join(directory, BALLAST);
-    for (let attempt = 0; attempt < 10; attempt += 1) {
-      const { stdout } = await run('df', ['--output=avail', '-B1', directory]);
-      const ballastBytes = Number(stdout.trim().split('\n').at(-1)) - freeBytes * (attempt + 1);
-      if (ballastBytes <= 0) return;
-      const heldBytes = (await ifExists(stat(ballast)))?.size ?? 0;
-      const filling = run('fallocate', ['-l', String(heldBytes + ballastBytes), ballast]);
-      if (
-        await filling.then(
-          () => true,
-          () => false,
-        )
-      )
-        return;
+    for (;;) {
+      const { bavail, bsize } = await statfs(directory);
+      const stepBytes = Math.min(bavail * bsize - freeBytes, BALLAST_STEP_BYTES);
+      if (stepBytes <= 0) return;
+      try {
+        await appendFile(join(directory, BALLAST), Buffer.alloc(stepBytes));
+      } catch (error) {
+        // The node has taken the rest of the space itself.
+        if (systemCodeOf(error) === 'ENOSPC') return;
+        throw error;
+      }
     }
-    throw new Error(`the disk of node ${node} cannot be filled`);
   }
 
   async emptyDisk(node: number): Promise<void> {
