@@ -3,7 +3,7 @@
 // Each node has a configuration of its own, in which the others live at the addresses of `Links`. Needs `npm run build`.
 
 import { execFile } from 'node:child_process';
-import { appendFile, mkdir, mkdtemp, open, readdir, rm, stat, statfs, writeFile } from 'node:fs/promises';
+import { appendFile, mkdir, mkdtemp, open, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
@@ -11,6 +11,7 @@ import { ClusterAccess } from '../../../src/tools/cli/commands/cluster-access.ts
 import { ClusterWatcher, leaderOf } from '../../../src/tools/cli/commands/cluster-state.ts';
 import { systemCodeOf } from '../../../src/base/core/errors.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
+import { systemFiles } from '../../../src/base/platform/files.ts';
 import { NODE_PROCESS_FLAGS } from '../../../src/base/platform/process-flags.ts';
 import { LocalCluster } from '../../../src/tools/cli/local/local-cluster.ts';
 import { dataDirectoryOf } from '../../../src/storage/data-directory/data-directory.ts';
@@ -309,8 +310,8 @@ export class FaultCluster {
   async fillDisk(node: number, freeBytes: number): Promise<void> {
     const directory = this.dataOf(node).segments;
     for (;;) {
-      const { bavail, bsize } = await statfs(directory);
-      const stepBytes = Math.min(bavail * bsize - freeBytes, BALLAST_STEP_BYTES);
+      const { availableBytes } = await systemFiles.statfs(directory);
+      const stepBytes = Math.min(availableBytes - freeBytes, BALLAST_STEP_BYTES);
       if (stepBytes <= 0) return;
       try {
         await appendFile(join(directory, BALLAST), Buffer.alloc(stepBytes));
